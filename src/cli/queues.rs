@@ -115,7 +115,7 @@ fn queue_lines(view: &AlertmanagerView) -> Vec<String> {
     }
 
     if queue.holds_resolves {
-        lines.push("  resolves   held until this Alertmanager has the firing alerts".to_owned());
+        lines.push("  resolves   held until this Alertmanager has the firing alerts, also from other senders".to_owned());
     }
 
     let (pending, delivered) = (view.late.pending, view.late.delivered);

@@ -46,6 +46,9 @@ pub struct AlertmanagerConfig {
     pub sigv4: Option<SigV4Config>,
     #[serde(skip)]
     pub position: Position,
+    /// Why its tenant is unknown. The tenant's name is empty then.
+    #[serde(skip)]
+    pub tenant_error: Option<String>,
 }
 
 impl AlertmanagerConfig {
@@ -60,6 +63,12 @@ impl AlertmanagerConfig {
             None if rules.has_implicit() => ConfigHash::of(&(self, tenant::TENANT_LABEL)),
             _ => ConfigHash::of(self),
         }
+    }
+
+    /// Reads the tenant's file again, if it has one.
+    #[must_use]
+    pub fn has_readable_tenant(&self) -> bool {
+        tenant::sent_by(&self.http_client).is_ok()
     }
 
     /// The lint findings for static targets on Alertmanager's gossip port.
@@ -138,8 +147,13 @@ impl AlertmanagerConfig {
             http_client: HttpClientConfig::decode(fields),
             sigv4: fields.block("sigv4", |fields| SigV4Config::decode(fields, "aps")),
             position: fields.position(),
+            tenant_error: None,
         };
-        config.alert_relabel_configs.set_tenant(tenant::sent_by(&config.http_client));
+        let tenant = tenant::sent_by(&config.http_client).unwrap_or_else(|error| {
+            config.tenant_error = Some(error);
+            Some(String::new())
+        });
+        config.alert_relabel_configs.set_tenant(tenant);
 
         if config.sigv4.is_some() && config.http_client.authentication.is_some() {
             let message = "set only one of basic_auth, authorization, oauth2 and sigv4";

@@ -173,6 +173,11 @@ impl Coordinator {
         let prometheus = loaded.prometheus.or_else(|| self.default_prometheus.clone());
         let config = Arc::new(Config { prometheus, ..loaded });
         on_parsed(&config);
+        // At startup, the other entries must work meanwhile.
+        if let Some(error) = config.tenant_error().filter(|_| self.status.last_success.is_some()) {
+            return Err(ConfigError::Rejected(Arc::from(SubscriberError::from(error))));
+        }
+
         let prepared = self.subscribers.iter_mut().map(|prepare| {
             prepare(&config).map_err(|rejection| match rejection.downcast::<ConfigError>() {
                 Ok(error) => *error,
@@ -215,6 +220,13 @@ impl Config {
     #[must_use]
     pub fn forwards(&self) -> bool {
         self.prometheus.as_ref().is_some_and(|file| !file.alerting.alertmanagers.is_empty())
+    }
+
+    /// Why the tenant of an entry is unknown, with the entry's position.
+    #[must_use]
+    pub fn tenant_error(&self) -> Option<String> {
+        let mut entries = self.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+        entries.find_map(|it| Some(format!("{}: {}", it.position, it.tenant_error.as_ref()?)))
     }
 
     /// The warnings and file references of each file.

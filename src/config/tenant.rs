@@ -20,14 +20,17 @@ pub(super) fn header(client: &HttpClientConfig) -> Option<&HeaderValue> {
     named.flat_map(|header| &header.values).next()
 }
 
-/// If the header's file is unreadable, the name is empty, so that the entry gets no tenant's alerts.
-pub(super) fn sent_by(client: &HttpClientConfig) -> Option<String> {
-    let name = match header(client)? {
-        HeaderValue::Plain(text) => text.clone(),
-        HeaderValue::Secret(secret) => secret.expose().to_owned(),
-        HeaderValue::File(path) => text_file::read(path).unwrap_or_default(),
+/// Fails with a message if the header's file is unreadable.
+pub(super) fn sent_by(client: &HttpClientConfig) -> Result<Option<String>, String> {
+    let name = match header(client) {
+        None => return Ok(None),
+        Some(HeaderValue::Plain(text)) => text.clone(),
+        Some(HeaderValue::Secret(secret)) => secret.expose().to_owned(),
+        Some(HeaderValue::File(path)) => text_file::read(path).map_err(|error| {
+            format!("cannot read the {TENANT_HEADER} in {}: {error}", path.display())
+        })?,
     };
-    Some(name.trim().to_owned())
+    Ok(Some(name.trim().to_owned()))
 }
 
 /// The rules for an entry that sends `tenant`, if all entries together name so many `tenants`.

@@ -456,11 +456,11 @@ pub struct Options {
     pub max_aggregation_groups: usize,
 
     /// Send the resolve for an alert that was notified as firing, even if it has since been
-    /// silenced, inhibited or muted. Default: true for local routes. A backup always sends it.
+    /// silenced, inhibited or muted. A backup always sends it.
     #[arg(long = "notify.resolve-when-muted", help_heading = NOTIFICATIONS, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", action = clap::ArgAction::Set,
-        value_name = "BOOL")]
-    pub resolve_when_muted: Option<bool>,
+        value_name = "BOOL", default_value_t = true)]
+    pub resolve_when_muted: bool,
 
     /// Allow `exec_configs` to run programs. Without this flag the configuration loads with a
     /// warning, and their notifications fail.
@@ -586,7 +586,7 @@ impl Options {
         engine::Options {
             max_aggregation_groups: self.max_aggregation_groups,
             start_delay: self.start_delay,
-            resolve_when_muted: self.resolve_when_muted.unwrap_or(false),
+            resolve_when_muted: self.resolve_when_muted,
             retention: self.retention,
             maintenance_interval: self.maintenance_interval,
             max_silences: self.max_silences,
@@ -601,11 +601,7 @@ impl Options {
 
     /// The engine's options for the local routes called `name`.
     pub(crate) fn local_routes(&self, name: Arc<str>) -> engine::Options {
-        engine::Options {
-            local_name: Some(name),
-            resolve_when_muted: self.resolve_when_muted.unwrap_or(true),
-            ..self.delivery()
-        }
+        engine::Options { local_name: Some(name), ..self.delivery() }
     }
 
     /// The engine's options for the backup called `name`.

@@ -95,17 +95,20 @@ impl Engine {
         let record = match input {
             Input::Alerts { alerts, path } => return self.handle_alerts(now, alerts, path, false),
             Input::SocketAlerts(alerts) => return self.handle_alerts(now, alerts, None, true),
+            Input::GraceEnded(states) => return self.end_grace(now, &states),
+            Input::Withdrawn(ids) => self.withdraw(now, ids),
             Input::Destinations(active) => {
                 self.set_destinations(now, &active).then(|| record::destinations(now, &active))
             }
             Input::Outcomes { destination, mut outcomes, notifies } => {
-                let steps = self.ledger.follow_unseen(
+                let mut steps = self.ledger.follow_ends(now, &destination, &outcomes, &self.alerts);
+                steps.extend(self.ledger.follow_firings(
                     now,
                     &destination,
                     &mut outcomes,
                     notifies,
                     &self.alerts,
-                );
+                ));
                 self.record_late(now, steps);
                 self.handle_outcomes(now, &destination, &outcomes, notifies)
             }
@@ -114,7 +117,8 @@ impl Engine {
                 changed.then(|| record::attempted(now, &destination, accepted))
             }
             Input::Restarted { destination, started_at } => {
-                self.ledger.await_other_senders(now, &destination, started_at, &self.alerts);
+                let startups = (started_at, self.delivery.grace.started_at);
+                self.ledger.await_other_senders(now, &destination, startups, &self.alerts);
                 None
             }
             Input::Configured { destination, routing } => {
@@ -206,12 +210,12 @@ impl Engine {
                 }
 
                 self.ledger.adopt_events(&self.alerts, stopped_at);
-                self.end_downtime(stopped_at);
+                self.end_downtime(now, stopped_at);
                 self.backup_on_startup();
             }
             DeliveryInput::Gap(length) => {
                 self.delivery.outbox.reports.note(now, || Report::Downtime(now - length));
-                self.end_downtime(now - length);
+                self.end_downtime(now, now - length);
                 self.backup_on_downtime();
             }
             DeliveryInput::ClockSetBack(by) => {
@@ -244,9 +248,9 @@ impl Engine {
     }
 
     /// Forgets what no longer holds after tocsin has been stopped or suspended since `stopped_at`.
-    fn end_downtime(&mut self, stopped_at: Timestamp) {
+    fn end_downtime(&mut self, now: Timestamp, stopped_at: Timestamp) {
         self.delivery.grace.exclude_timed_out(self.alerts.iter(), stopped_at);
-        self.ledger.forget_resends();
+        self.ledger.end_downtime(now);
         self.rule_engines.forget();
     }
 

@@ -19,7 +19,7 @@ use super::store::direct_path::DirectPath;
 use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::model::{
     Accepted, Alert, AlertId, DeliveryId, DeliveryOutcome, Destination, ForwardOutcome, LogEntry,
-    LogKey, RemovedOutcome, Silence, Timestamp,
+    LogKey, RemovedOutcome, Sequence, Silence, Timestamp,
 };
 
 /// The engine decides from these and their times alone.
@@ -37,6 +37,11 @@ pub enum Input {
     },
     /// Like [`Self::Alerts`], from a sender on the Unix socket. It has no other path.
     SocketAlerts(Vec<Alert>),
+    /// The polled rule engine has dropped these alerts, and no one else sends them. Each has the push
+    /// that was judged.
+    GraceEnded(Vec<(AlertId, Sequence)>),
+    /// A person has resolved these alerts. This follows their push.
+    Withdrawn(Vec<AlertId>),
     /// The complete list of Alertmanagers. An `alertmanagers` entry that has discovered none is
     /// listed with an empty URL.
     Destinations(Vec<Destination>),

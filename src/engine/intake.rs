@@ -4,18 +4,19 @@ use std::sync::Arc;
 
 use super::action::{Action, Notice};
 use super::engine::Engine;
+use super::forwarding::routing::Routing;
 use super::input::{Handled, LateResend};
 use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
 use super::routing::definition::Options;
-use super::store::alerts::HashedAlert;
+use super::store::alerts::{Capacity, HashedAlert, Origin, StoredAlert};
 use super::store::ends::Grace;
 use super::store::eviction::Exhausted;
 use super::store::origin::{Origins, lacks_start};
 use super::store::rule_engines;
 use super::store::timeout_grace::DEFAULT_GRACE;
 use crate::engine::store::ends::Audience;
-use crate::model::{Accepted, Alert, Change, Timestamp};
+use crate::model::{Accepted, Alert, AlertId, Change, LabelSet, Sequence, Timestamp, Timing};
 
 impl Engine {
     /// Removes the alerts that their sender resends soon from a push that may be old. Returns true if
@@ -74,6 +75,47 @@ impl Engine {
         handled
     }
 
+    /// Resolves the alerts that fire only by the grace, at the ends that their sender gave.
+    pub(super) fn end_grace(&mut self, now: Timestamp, states: &[(AlertId, Sequence)]) -> Handled {
+        let (mut record, mut handled) = (AlertsRecord::new(now, None), Handled::default());
+        for (id, sequence) in states {
+            let stored = self.alerts.get_by_id(*id).filter(|it| it.newest == *sequence);
+            let Some(stored) = stored.filter(|it| self.is_in_grace(it, now)) else { continue };
+
+            let resolve =
+                self.alerts.hashed(Alert { updated_at: now, ..Alert::clone(&stored.alert) });
+            let resolve = HashedAlert { is_only_path: stored.is_only_path, ..resolve };
+            record.set_grace(Grace::NONE, resolve.is_only_path);
+            if let Some((accepted, previous)) =
+                self.accept(resolve, None, None, Capacity::UNLIMITED)
+            {
+                record.push(accepted.id, &accepted.alert, previous.as_deref());
+                handled.accepted.push(accepted);
+            }
+        }
+        Handled { record: record.finish(&mut self.compressor), ..handled }
+    }
+
+    /// The alert as the forwarder needs it to end its grace. `None` unless it fires only by that.
+    #[must_use]
+    pub fn state_in_grace(&self, stored: &StoredAlert, now: Timestamp) -> Option<Accepted> {
+        self.is_in_grace(stored, now).then(|| Accepted {
+            id: stored.id,
+            sequence: stored.newest,
+            alert: Arc::clone(&stored.alert),
+            change: None,
+            path: None,
+            timing: Timing::Ended(self.ledger.firing_end(stored)),
+        })
+    }
+
+    fn is_in_grace(&self, stored: &StoredAlert, now: Timestamp) -> bool {
+        stored.phase == Change::Firing
+            && stored.end(Audience::Sender) <= now
+            && stored.end(Audience::Sender) < stored.end(Audience::Routes)
+            && self.delivery.grace.is_firing(stored, now)
+    }
+
     /// Gives pushed alerts their times and hashes.
     fn prepare(&self, now: Timestamp, alerts: Vec<Alert>) -> Vec<HashedAlert> {
         let hashed = |alert: Alert| {
@@ -107,10 +149,40 @@ impl Engine {
         // If a relayed alert is valid for this long, an earlier tocsin has extended it.
         let is_extended = is_relayed && new.alert.ends_at > new.alert.updated_at + grace;
         new.is_only_path = is_only_path;
-        if !grace.is_zero() && !is_extended && self.limits.may_extend(&new.alert) {
-            let is_local = !is_only_path && self.limits.timeout_grace.is_none();
-            new.grace = Grace { is_local, ..Grace::NONE }.with_length(grace);
+        if grace.is_zero() || is_extended || !self.may_extend(&new.alert) {
+            return;
         }
+
+        let mut is_local = !is_only_path && self.limits.timeout_grace.is_none();
+        if new.alert.is_resolved_at(new.alert.updated_at) {
+            let Some(firing) = self.extended_firing(&new.alert) else { return };
+            // It may be a real resolve, which must not reopen an incident that has timed out.
+            is_local |= !firing.fires(Audience::Alertmanagers, new.alert.updated_at);
+            new.is_only_path &= !is_local;
+        }
+        new.grace = Grace { is_local, ..Grace::NONE }.with_length(grace);
+    }
+
+    /// The firing whose end an expired push moves forward. That is a resend that has waited in its
+    /// sender's queue, or else a resolve, which Prometheus soon repeats unchanged.
+    fn extended_firing(&self, expired: &Alert) -> Option<&StoredAlert> {
+        self.alerts.get(&expired.labels).filter(|stored| {
+            (stored.origin, stored.phase) == (Origin::RuleEngine, Change::Firing)
+                && stored.end(Audience::Sender) < expired.ends_at
+                && self.delivery.grace.is_firing(*stored, expired.updated_at)
+        })
+    }
+
+    /// A dead rule engine must not feed a switch. But an inhibitor that timed out before its targets
+    /// would cause a page for each of them.
+    fn may_extend(&self, alert: &Alert) -> bool {
+        self.limits.may_extend(alert)
+            && (!alert.may_feed_switch() || self.is_inhibitor(&alert.labels))
+    }
+
+    fn is_inhibitor(&self, labels: &LabelSet) -> bool {
+        let own = Routing { plan: self.delivery.plan.clone(), rules: Vec::new() };
+        own.is_inhibitor(labels) || self.ledger.is_inhibitor(labels)
     }
 
     fn report_limited(&mut self, now: Timestamp, alert: &Alert) {

@@ -84,6 +84,9 @@ pub(super) struct Alertmanager {
     pub(super) health: Health,
     /// Whether its pending alerts have yet to be fetched from the store.
     needs_backlog: bool,
+    /// When they last were.
+    fetched_at: Option<Instant>,
+    was_batch_held: bool,
     bisector: Bisector,
     /// When the oldest failed batch that `bisector` still holds was queued. Its alerts are called
     /// suspects.
@@ -104,7 +107,6 @@ impl Alertmanager {
     pub(super) fn new(
         destination: Destination,
         capacity: usize,
-        started_at: Option<Timestamp>,
         observed: Observed,
         now: Timestamp,
     ) -> Self {
@@ -115,11 +117,13 @@ impl Alertmanager {
             held: None,
             is_refilling: false,
             in_flight: None,
-            restart: Restart::new(started_at),
+            restart: Restart::new(),
             recovery: Recovery::Away,
             observed,
             unanswered: Unanswered::default(),
             needs_backlog: true,
+            fetched_at: None,
+            was_batch_held: false,
             bisector: Bisector::default(),
             suspects_since: None,
             carries_suspects: false,
@@ -130,11 +134,18 @@ impl Alertmanager {
         }
     }
 
-    pub(super) fn contact(&self) -> Contact {
+    pub(super) fn contact(&self, now: Timestamp) -> Contact {
+        // Only the status shows a restart behind a proxy, and only an accepted request that it works.
+        let running_at = self.observed.requested_at().min(self.accepted_at);
         Contact {
+            destination: self.destination.clone(),
+            healthy_since: self.health.healthy_since,
             is_away: self.recovery == Recovery::Away,
             is_unidentified: self.observed.holds_resolves(),
-            ..Contact::steady(&self.destination, self.health.healthy_since)
+            is_tocsin: self.tocsin.is_some(),
+            serving_since: self.restart.serving_since.unwrap_or(Timestamp::ZERO),
+            dispatches_at: self.observed.start_delay(|it| it.ends_at),
+            running_at: running_at.map_or(Timestamp::ZERO, |at| now - at.elapsed()),
         }
     }
 
@@ -240,7 +251,7 @@ impl Alertmanager {
 
         let needs_backlog = self.needs_backlog
             || self.recovery == Recovery::Returned
-            || self.queue.needs_fill()
+            || self.needs_fill()
             || self.held.is_some_and(|(_, at)| at <= now)
             || self.repeat_at().is_some_and(|at| at <= now);
         if needs_backlog && !self.restart.is_resend_due() {
@@ -267,7 +278,12 @@ impl Alertmanager {
             probe_interval.is_some_and(|interval| self.probe_at(interval, now) <= now);
         // Suspects may have used up the queue's share of the backlog.
         self.next_request(max, is_probe_due, now)
-            .or_else(|| self.queue.needs_fill().then(|| self.fetch_backlog(now)))
+            .or_else(|| self.needs_fill().then(|| self.fetch_backlog(now)))
+    }
+
+    /// If the store has held all of a batch, it would offer the same alerts again until the next check.
+    fn needs_fill(&self) -> bool {
+        self.queue.needs_fill() && !self.was_batch_held
     }
 
     fn next_request(&mut self, max: usize, is_probe_due: bool, now: Instant) -> Option<Step> {
@@ -291,8 +307,8 @@ impl Alertmanager {
     }
 
     fn fetch_backlog(&mut self, now: Instant) -> Step {
-        self.needs_backlog = false;
-        self.held = None;
+        (self.needs_backlog, self.fetched_at) = (false, Some(now));
+        (self.held, self.was_batch_held) = (None, false);
 
         let refill = match (self.restart.take_refill(), self.recovery.take_return()) {
             (Refill::Nothing, true) => Refill::Missed,
@@ -328,7 +344,10 @@ impl Alertmanager {
     /// The next batch from the queue, without suspects.
     fn next_others(&mut self, max: usize, now: Instant) -> Option<Vec<AlertId>> {
         // An old alert flushes its group at once, so those in a later request would miss that page.
-        let max = if std::mem::take(&mut self.is_refilling) { self.queue.capacity() } else { max };
+        let is_refill = std::mem::take(&mut self.is_refilling);
+        // Each request then takes a whole timeout, so small ones would let the resends fall behind.
+        let max =
+            if is_refill || self.unanswered.is_timing_out() { self.queue.capacity() } else { max };
         std::iter::repeat_with(|| self.queue.next_batch(max))
             .take_while(|batch| !batch.is_empty())
             .map(|batch| self.bisector.filter_out(batch, now))
@@ -381,7 +400,8 @@ impl Alertmanager {
     ) {
         self.health.mark_healthy(now);
         self.end_timeouts();
-        self.observed.set_listing(None);
+        self.observed.forget_lists();
+        self.refetch_backlog();
 
         // If it ran beside its predecessor, other senders reach it only since the failover, which may
         // have been just now.
@@ -396,6 +416,7 @@ impl Alertmanager {
 
     /// Forgets alerts that no longer need to be sent.
     pub(super) fn skip(&mut self, batch: &Batch) {
+        self.was_batch_held |= batch.held.is_some();
         self.bisector.forget(&batch.ids);
         if self.len() == 0 {
             self.health.mark_unblocked();

@@ -24,6 +24,8 @@ pub struct SetConfig {
     pub relabel_configs: Vec<RelabelRule>,
     /// Applied to alerts that go to this set.
     pub alert_relabel_configs: Vec<RelabelRule>,
+    /// Whether its tenant is unknown. It then has no targets, so its alerts stay pending.
+    pub is_held: bool,
 }
 
 impl From<&AlertmanagerConfig> for SetConfig {
@@ -37,6 +39,7 @@ impl From<&AlertmanagerConfig> for SetConfig {
             timeout: config.timeout,
             relabel_configs: config.relabel_configs.rules().to_vec(),
             alert_relabel_configs: config.alert_relabel_configs.rules().to_vec(),
+            is_held: config.tenant_error.is_some(),
         }
     }
 }

@@ -5,9 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::http::{HeaderValue, Method, header};
+use bytes::Bytes;
+use memchr::memmem;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use smol_str::SmolStr;
+use url::Url;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
 use super::post::{
@@ -16,8 +19,8 @@ use super::post::{
 };
 use crate::config::{AlertmanagerConfig, parse_url};
 use crate::model::{
-    ApiTime, ENDED_AT, FailureReason, GettableSilence, LabelSet, ReportedStatus, Silence,
-    Timestamp, parse_duration, status_url,
+    ApiTime, ENDED_AT, FailureReason, GettableSilence, LAST_REPORTED_AT, LabelSet, ReportedStatus,
+    Silence, Timestamp, base_url, parse_duration, status_url,
 };
 use crate::net::blocking::run_sized;
 use crate::net::{ClientOptions, HttpClient, NetError, Redirect, Request, Response, SendError};
@@ -49,19 +52,27 @@ impl HttpPost {
         Ok(Self { client: HttpClient::new(&config.http_client, options)?, clock })
     }
 
-    /// Reads a JSON list. Empty on any error.
-    fn list<T: DeserializeOwned + 'static>(
-        &self,
-        url: Option<String>,
-        timeout: Duration,
-    ) -> BoxFuture<Vec<T>> {
+    /// The body of a successful response. `None` on any error.
+    fn get(&self, url: Option<Url>, timeout: Duration) -> BoxFuture<Option<Bytes>> {
         let client = self.client.clone();
         Box::pin(async move {
-            let Some(url) = url.and_then(|url| parse_url(&url).ok()) else { return Vec::new() };
-            let mut request = Request::new(Method::GET, url, timeout.min(STATUS_TIMEOUT));
+            let mut request = Request::new(Method::GET, url?, timeout.min(STATUS_TIMEOUT));
             request.max_response_bytes = MAX_LIST_BYTES;
-            let body = client.send(request).await.map(|response| response.body).unwrap_or_default();
-            run_sized(body.len(), || serde_json::from_slice(&body).unwrap_or_default())
+            let response = client.send(request).await.ok()?;
+            response.status.is_success().then_some(response.body)
+        })
+    }
+
+    /// Reads a JSON list.
+    fn list<T: DeserializeOwned + 'static>(
+        &self,
+        url: Option<Url>,
+        timeout: Duration,
+    ) -> BoxFuture<Option<Vec<T>>> {
+        let body = self.get(url, timeout);
+        Box::pin(async move {
+            let body = body.await?;
+            run_sized(body.len(), || serde_json::from_slice(&body).ok())
         })
     }
 }
@@ -133,31 +144,55 @@ impl Post for HttpPost {
         })
     }
 
-    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
-        let alerts = self.list::<ListedAlert>(Some(url.to_string()), timeout);
+    fn firing(
+        &self,
+        url: Arc<str>,
+        filter: Option<String>,
+        timeout: Duration,
+    ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
+        let mut url = parse_url(&url).ok();
+        if let Some((url, filter)) = url.as_mut().zip(filter) {
+            url.query_pairs_mut().append_pair("filter", &filter);
+        }
+
+        let alerts = self.list::<ListedAlert>(url, timeout);
         Box::pin(async move {
+            let alerts = alerts.await?;
             // A late firing is no newer one.
-            let alerts =
-                alerts.await.into_iter().filter(|it| !it.annotations.contains_key(ENDED_AT));
-            let listed = |it: ListedAlert| {
-                let (starts_at, ends_at) = (it.starts_at.at, it.ends_at.at);
-                (
-                    it.labels.into_iter().collect(),
-                    Listed { starts_at, ends_at, updated_at: it.updated_at.at },
-                )
+            let is_live = |it: &ListedAlert| {
+                [ENDED_AT, LAST_REPORTED_AT].iter().all(|name| !it.annotations.contains_key(*name))
             };
-            run_sized(alerts.size_hint().1.unwrap_or(0) * 512, || alerts.map(listed).collect())
+            let listed = |it: ListedAlert| {
+                let (starts_at, ends_at, updated_at) =
+                    (it.starts_at.at, it.ends_at.at, it.updated_at.at);
+                let listed =
+                    Listed { starts_at, ends_at, updated_at, generator_url: it.generator_url };
+                (it.labels.into_iter().collect(), listed)
+            };
+            Some(run_sized(alerts.len() * 512, || {
+                alerts.into_iter().filter(is_live).map(listed).collect()
+            }))
+        })
+    }
+
+    /// Alertmanager has no gauge of its alerts until then.
+    fn is_dispatching(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<bool> {
+        let url = base_url(&url).and_then(|base| parse_url(&format!("{base}/metrics")).ok());
+        let metrics = self.get(url, timeout);
+        Box::pin(async move {
+            metrics.await.is_some_and(|it| memmem::find(&it, b"\nalertmanager_alerts{").is_some())
         })
     }
 
     fn silences(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<Vec<Silence>> {
-        let url = url.strip_suffix("/alerts").map(|api| format!("{api}/silences"));
+        let url =
+            url.strip_suffix("/alerts").and_then(|api| parse_url(&format!("{api}/silences")).ok());
         let silences = self.list::<GettableSilence>(url, timeout);
-        Box::pin(async move { silences.await.into_iter().map(Silence::from).collect() })
+        Box::pin(async move { silences.await.into_iter().flatten().map(Silence::from).collect() })
     }
 }
 
-/// Size limit of a list of alerts or silences.
+/// Size limit of a list of alerts or silences, or of the metrics.
 const MAX_LIST_BYTES: usize = 64 << 20;
 
 /// What forwarding needs of a `GettableAlert`.
@@ -170,6 +205,8 @@ struct ListedAlert {
     starts_at: ApiTime,
     ends_at: ApiTime,
     updated_at: ApiTime,
+    #[serde(default, rename = "generatorURL")]
+    generator_url: Box<str>,
 }
 
 /// Alertmanager prints `global` first, so the rest of a large configuration need not be parsed.
@@ -210,7 +247,6 @@ mod tests {
     use std::sync::Mutex;
     use std::time::Duration;
 
-    use bytes::Bytes;
     use tokio::time::Instant;
 
     use super::*;

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use crate::model::{Accepted, AlertId, Sequence, Timing, push_alert};
+use crate::model::{Accepted, AlertId, Resolve, Sequence, Timing, push_alert};
 
 const CACHE_SLOTS: usize = 2048;
 /// Larger alerts are not cached.
@@ -15,13 +15,18 @@ pub(super) struct JsonCache(Vec<Option<(AlertId, Sequence, Bytes)>>);
 
 impl JsonCache {
     /// Encodes `states` as a JSON array. Relabeled states bypass the cache, because their labels
-    /// differ between sets. So do late alerts, which may be on time elsewhere.
+    /// differ between sets. So do those whose times differ between Alertmanagers.
     pub(super) fn body(&mut self, states: &[Accepted], relabelled: bool) -> Bytes {
         let mut body = Vec::with_capacity(states.len() * 512 + 2);
         body.push(b'[');
         for (index, state) in states.iter().enumerate() {
             body.extend((index > 0).then_some(b','));
-            if relabelled || state.timing != Timing::AsPushed {
+            let is_as_stored = match state.timing {
+                Timing::AsPushed => true,
+                Timing::Resolve(kind, end) => kind == Resolve::Pushed && !end.is_event,
+                Timing::LateEvent | Timing::Ended(_) => false,
+            };
+            if relabelled || !is_as_stored {
                 push_alert(&state.alert, &mut body);
             } else {
                 self.push(state, &mut body);

@@ -2,13 +2,14 @@
 //! an Alertmanager would then pass for a target that never had the API. Their start
 //! times outlive it too, so that a restart of tocsin does not pass for one of theirs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::config::ConfigHash;
-use crate::model::{Refill, Timestamp};
+use crate::model::{Destination, Refill, Timestamp};
 
 /// Beyond this many targets, the oldest that are not discovered are forgotten.
 const MAX_TARGETS: usize = 1000;
@@ -21,7 +22,7 @@ pub struct KnownTargets(Vec<Target>);
 #[serde(rename_all = "camelCase")]
 struct Target {
     url: Arc<str>,
-    /// The hash of the entry that last discovered it.
+    /// The hash of the entry that has discovered it. Tenants share a URL, and each has its own refill.
     entry: String,
     expects_api: bool,
     /// The start time of the last process that was sent all firing alerts.
@@ -35,6 +36,12 @@ struct Target {
     resolve_timeout: Option<Duration>,
 }
 
+impl Target {
+    fn starts(&self) -> [&Option<String>; 2] {
+        [&self.refilled_start, &self.refilling_start]
+    }
+}
+
 impl KnownTargets {
     /// Whether the target or a predecessor has served API v2.
     pub(super) fn expects_api(&self, url: &str) -> bool {
@@ -42,48 +49,68 @@ impl KnownTargets {
     }
 
     /// Notes that an entry has discovered these targets. A new one may be a replaced pod, so it
-    /// must serve the API if an earlier target of the entry did.
-    pub(super) fn add(&mut self, entry: ConfigHash, urls: &[Arc<str>]) {
+    /// must serve the API if an earlier target of the entry did. If its entry was only edited, its
+    /// process needs no refill. `entries` are those that are configured.
+    pub(super) fn add(&mut self, entry: ConfigHash, urls: &[Arc<str>], entries: &[String]) {
         let entry = entry.to_string();
         let expects_api = self.0.iter().any(|target| target.expects_api && target.entry == entry);
         for url in urls {
-            match self.0.iter_mut().find(|target| target.url == *url) {
-                Some(known) => known.entry.clone_from(&entry),
-                None => {
-                    let (url, entry) = (Arc::clone(url), entry.clone());
-                    self.0.push(Target { url, entry, expects_api, ..Target::default() });
-                }
+            if self.0.iter().any(|it| it.url == *url && it.entry == entry) {
+                continue;
             }
+
+            let replaced = Vec::from_iter(
+                self.0.iter().filter(|it| it.url == *url && !entries.contains(&it.entry)),
+            );
+            let agrees = |first: &&&Target| replaced.iter().all(|it| it.starts() == first.starts());
+            let known = replaced.first().filter(agrees).map(|it| Target::clone(it));
+            let expects_api = expects_api && replaced.is_empty();
+            let known = known.unwrap_or_else(|| Target {
+                url: Arc::clone(url),
+                expects_api,
+                ..Target::default()
+            });
+            self.0.push(Target { entry: entry.clone(), ..known });
         }
+    }
+
+    /// Forgets the targets of edited entries, once their successors have been added.
+    pub(super) fn forget_replaced(&mut self, entries: &[String]) {
+        let current = self.0.iter().filter(|it| entries.contains(&it.entry));
+        let urls = BTreeSet::from_iter(current.map(|it| Arc::clone(&it.url)));
+        self.0.retain(|it| entries.contains(&it.entry) || !urls.contains(&it.url));
     }
 
     /// Notes that a discovered target has served the API.
     pub(super) fn set_served_api(&mut self, url: &str) {
-        if let Some(target) = self.0.iter_mut().find(|target| *target.url == *url) {
-            target.expects_api = true;
-        }
+        self.0.iter_mut().filter(|it| *it.url == *url).for_each(|it| it.expects_api = true);
+    }
+
+    fn index_of(&self, destination: &Destination) -> Option<usize> {
+        let entry = ConfigHash::from_bytes(destination.set).to_string();
+        self.0.iter().position(|it| it.url == destination.url && it.entry == entry)
     }
 
     /// What the target's process that started at this time still needs.
-    pub(super) fn refill(&self, url: &str, started_at: Timestamp) -> Refill {
+    pub(super) fn refill(&self, of: &Destination, started_at: Timestamp) -> Refill {
         let start = Some(started_at.to_rfc3339_millis());
-        match self.0.iter().find(|target| *target.url == *url) {
+        match self.index_of(of).map(|index| &self.0[index]) {
             Some(target) if target.refilled_start == start => Refill::Nothing,
             Some(target) if target.refilling_start == start => Refill::Interrupted,
             _ => Refill::All,
         }
     }
 
-    pub(super) fn set_refilling(&mut self, url: &str, started_at: Timestamp) {
-        if let Some(target) = self.0.iter_mut().find(|target| *target.url == *url) {
-            target.refilling_start = Some(started_at.to_rfc3339_millis());
+    pub(super) fn set_refilling(&mut self, of: &Destination, started_at: Timestamp) {
+        if let Some(index) = self.index_of(of) {
+            self.0[index].refilling_start = Some(started_at.to_rfc3339_millis());
         }
     }
 
-    pub(super) fn set_refilled(&mut self, url: &str, started_at: Timestamp) {
-        if let Some(target) = self.0.iter_mut().find(|target| *target.url == *url) {
-            target.refilled_start = Some(started_at.to_rfc3339_millis());
-            target.refilling_start = None;
+    pub(super) fn set_refilled(&mut self, of: &Destination, started_at: Timestamp) {
+        if let Some(index) = self.index_of(of) {
+            self.0[index].refilled_start = Some(started_at.to_rfc3339_millis());
+            self.0[index].refilling_start = None;
         }
     }
 
@@ -115,7 +142,7 @@ mod tests {
 
     fn add(known: &mut KnownTargets, entry: u8, urls: &[&str]) {
         let urls: Vec<Arc<str>> = urls.iter().map(|url| Arc::from(*url)).collect();
-        known.add(ConfigHash::from_bytes([entry; 16]), &urls);
+        known.add(ConfigHash::from_bytes([entry; 16]), &urls, &[]);
     }
 
     #[test]

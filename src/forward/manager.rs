@@ -1,6 +1,7 @@
 //! The notifier manager: its handle, and the task that owns every set, queue and backoff.
 
 mod drain;
+mod grace;
 mod outdated;
 mod probe;
 mod publish;
@@ -65,6 +66,8 @@ struct Inbox {
     views: Vec<oneshot::Sender<Vec<QueueView>>>,
     /// See [`Manager::note_status`].
     statuses: Vec<(Destination, StatusResponse)>,
+    /// See [`Manager::end_grace`].
+    dropped: Vec<Accepted>,
 }
 
 impl Manager {
@@ -253,6 +256,7 @@ impl Manager {
             }
         }
 
+        self.start_grace_round(state, inbox.dropped);
         if !inbox.views.is_empty() {
             let views = state.views(Instant::now(), now);
             for sender in inbox.views {
@@ -277,7 +281,7 @@ impl Manager {
                 }
 
                 let Some(step) = alertmanager.next_step(max, probe_interval, now) else { continue };
-                let to = Recipient::of(alertmanager, &entry, &step);
+                let to = Recipient::of(alertmanager, &entry, &step, (self.0.options.clock)());
 
                 let count = if let Step::Post(ids) = &step { ids.len() } else { 0 };
                 let task = state.tasks.spawn(self.clone().run_step(to, step));

@@ -2,7 +2,7 @@
 //!
 //! [`Manager`] is the handle, and [`Manager::run`] is the task that owns all sets, queues, backoffs
 //! and requests in flight. It reaches the alert store through [`Store`] and the network through
-//! [`Post`], so it depends on neither the engine nor the journal.
+//! [`Post`], so it runs without the engine's task and the journal.
 //!
 //! A queue holds each alert ID at most once, and the alert's latest state is read from the store
 //! when it is sent. The store tracks which alerts are pending for each Alertmanager.
@@ -23,6 +23,7 @@ mod http;
 mod identity;
 mod json;
 mod known_targets;
+mod listing;
 mod manager;
 mod metrics;
 mod observed;
@@ -31,6 +32,7 @@ mod queue;
 mod recovery;
 mod restart;
 mod set;
+mod start_delay;
 mod store;
 mod target;
 mod unanswered;

@@ -1,7 +1,6 @@
 //! What a target's `/api/v2/status` has revealed: whether it is one Alertmanager, and whether its
 //! clock agrees with ours.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -9,19 +8,19 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::identity::Identity;
-use super::post::{Api, Listed, StatusResponse, Trust};
-use crate::model::{LabelSet, Timestamp, format_duration};
+use super::listing::{Listing, Names};
+use super::post::{Api, StatusResponse, Trust};
+use super::start_delay::StartDelay;
+use crate::engine::SilenceTable;
+use crate::model::{Timestamp, format_duration};
 
 /// Alerts are valid for minutes, so a larger difference can end them on arrival.
 const MAX_CLOCK_OFFSET_SECONDS: u64 = 60;
 /// A recovery's resolves share one listing, unless they are held for longer than this.
-const MAX_LISTING_AGE: Duration = Duration::from_secs(30);
+const MAX_LISTING_AGE: Duration = Duration::from_secs(10);
 const BALANCING_WARNING: &str = "The address balances over several Alertmanagers, so each gets only \
     some of the pushes and can send false resolves. List each replica as a target, \
     unless they replicate alerts as Mimir's do";
-
-/// The alerts that an Alertmanager lists as firing.
-pub(super) type Listing = Arc<HashMap<LabelSet, Listed>>;
 
 /// Shared between the manager and the one task that runs for the target.
 #[derive(Debug, Clone)]
@@ -39,7 +38,10 @@ struct State {
     resolve_timeout: Option<Duration>,
     identity: Identity,
     config: Option<Arc<str>>,
-    listing: Option<(Instant, Listing)>,
+    listing: Option<(Instant, Arc<Listing>)>,
+    /// With the time at which they were read.
+    silences: Option<(Timestamp, Arc<SilenceTable>)>,
+    start_delay: StartDelay,
 }
 
 impl State {
@@ -100,14 +102,44 @@ impl Observed {
         self.state().config.replace(Arc::clone(config)).as_ref() != Some(config)
     }
 
-    pub(super) fn listing(&self) -> Option<Listing> {
+    pub(super) fn listing(&self, names: &Names) -> Option<Arc<Listing>> {
         let state = self.state();
         let (at, listing) = state.listing.as_ref()?;
-        (at.elapsed() < MAX_LISTING_AGE).then(|| Arc::clone(listing))
+        (at.elapsed() < MAX_LISTING_AGE && listing.covers(names)).then(|| Arc::clone(listing))
     }
 
-    pub(super) fn set_listing(&self, listing: Option<Listing>) {
-        self.state().listing = listing.map(|listing| (Instant::now(), listing));
+    /// Returns true if this backlog has needed a listing before.
+    pub(super) fn has_listing(&self) -> bool {
+        self.state().listing.is_some()
+    }
+
+    pub(super) fn set_listing(&self, listing: Arc<Listing>) {
+        self.state().listing = Some((Instant::now(), listing));
+    }
+
+    /// The silences, if they were read after this time.
+    pub(super) fn silences(&self, after: Timestamp) -> Option<Arc<SilenceTable>> {
+        self.state().silences.as_ref().filter(|(at, _)| *at >= after).map(|(_, it)| Arc::clone(it))
+    }
+
+    pub(super) fn set_silences(&self, read_at: Timestamp, silences: Arc<SilenceTable>) {
+        self.state().silences = Some((read_at, silences));
+    }
+
+    /// A backlog has been delivered, or a new one begins.
+    pub(super) fn forget_lists(&self) {
+        let mut state = self.state();
+        (state.listing, state.silences) = (None, None);
+    }
+
+    /// Reads or updates what is known about its start delay.
+    pub(super) fn start_delay<T>(&self, access: impl FnOnce(&mut StartDelay) -> T) -> T {
+        access(&mut self.state().start_delay)
+    }
+
+    /// When the status was last requested.
+    pub(super) fn requested_at(&self) -> Option<Instant> {
+        self.state().requested_at
     }
 
     /// Whether the status must be read before the next request.

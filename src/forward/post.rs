@@ -64,11 +64,12 @@ pub struct StatusResponse {
 }
 
 /// An alert that an Alertmanager lists as firing.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct Listed {
     pub starts_at: Timestamp,
     pub ends_at: Timestamp,
     pub updated_at: Timestamp,
+    pub generator_url: Box<str>,
 }
 
 /// What serves `/api/v2/status`.
@@ -152,8 +153,18 @@ pub trait Post: Send + Sync {
         timeout: Duration,
     ) -> BoxFuture<Result<StatusResponse, ForwardError>>;
 
-    /// Reads the Alertmanager's firing alerts. Empty on any error.
-    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>>;
+    /// Reads the Alertmanager's firing alerts that match the `filter`. `None` on any error.
+    fn firing(
+        &self,
+        url: Arc<str>,
+        filter: Option<String>,
+        timeout: Duration,
+    ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>>;
+
+    /// Returns true if its metrics show that its `--dispatch.start-delay` has passed.
+    fn is_dispatching(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<bool> {
+        Box::pin(async { false })
+    }
 
     /// Reads its silences, including the expired ones. Empty on any error.
     fn silences(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<Vec<Silence>> {

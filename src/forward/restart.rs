@@ -77,10 +77,10 @@ pub(super) struct Restart {
 }
 
 impl Restart {
-    pub(super) fn new(started_at: Option<Timestamp>) -> Self {
+    pub(super) fn new() -> Self {
         Self {
-            started_at,
-            serving_since: started_at,
+            started_at: None,
+            serving_since: None,
             traffic: Traffic::Busy,
             handshake: Handshake::Due,
             resend: Resend::Done,
@@ -168,7 +168,8 @@ mod tests {
             (1, &[Refill::All]),
             (2, &[Refill::Events, Refill::RuleEngines]),
         ] {
-            let mut restart = Restart::new(Some(Timestamp::from_unix(1, 0)));
+            let mut restart =
+                Restart { started_at: Some(Timestamp::from_unix(1, 0)), ..Restart::new() };
             restart.on_accepted(Traffic::Idle);
 
             let mut refills = Vec::new();

@@ -11,7 +11,7 @@ use super::known_targets::KnownTargets;
 use super::post::{BoxFuture, Post};
 use crate::model::{
     Accepted, AlertId, Contact, Destination, DueStates, Fetch, ForwardOutcome, PendingAlerts,
-    RelabelRule, RemovedOutcome, Timestamp,
+    RelabelRule, RemovedOutcome, Sequence, Timestamp,
 };
 
 /// The wall clock.
@@ -45,6 +45,9 @@ pub trait Store: Send + Sync {
     /// Returns the removed Alertmanagers that still have events, each with the resolves that are due.
     fn removed(&self) -> BoxFuture<Vec<(Destination, Vec<Accepted>)>>;
     fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()>;
+    /// Reports that no one else sends these alerts, which their rule engine has dropped. Each has the push
+    /// that was judged.
+    fn grace_ended(&self, states: Vec<(AlertId, Sequence)>) -> BoxFuture<()>;
     /// Reports what happened to states at `destination`. `notifies` is true if the destination, or
     /// an instance behind it, notifies receivers.
     fn report(

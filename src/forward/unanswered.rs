@@ -1,12 +1,10 @@
 //! Requests that have failed for tocsin, and that the Alertmanager may apply all the same.
 //!
 //! A slow or frozen Alertmanager processes requests that tocsin has given up on, late and in any order.
-//! [`Effect`] says which failures leave that open. Counting them as not applied does harm in three ways:
+//! [`Effect`] says which failures leave that open. Counting them as not applied does harm in two ways:
 //!
 //! - Every request takes 12s, and the timeout is 10s. Retries, bisecting and backoff would use all of
 //!   tocsin's turns, and a new alert would never be sent. So tocsin moves on to the next alerts.
-//! - A job fails and recovers during a freeze. Alertmanager then lists the late firing, which looks like
-//!   another sender's newer alert. So tocsin recognizes its own copy by `endsAt`, and sends the resolve.
 //! - A job recovers and fails again, and the late resolve arrives last. No one resends an event, so
 //!   tocsin repeats it once, when the late request can no longer be under way.
 //!
@@ -16,14 +14,11 @@
 //! | | `TimingOut` | A request ends in any other way | `Responding` |
 //! | A sent change | | Its request fails, and may be applied | Recent |
 //! | | Recent | The target accepts any request | Settling |
-//! | | Settling | [`REPEAT_DELAY`] passes | Gone; repeated if it would undo the event's state |
-//! | A sent `endsAt` | | Its request fails, and may be applied | Remembered |
-//! | | Remembered | Nothing is recent, settling or pending | Gone |
+//! | | Settling | [`REPEAT_DELAY`] passes | Gone; its event is repeated if it fires, and the change would end it |
 //!
-//! None of this is stored, so a restart of tocsin forgets it.
+//! None of this is stored, so a restart of tocsin forgets it. The store repeats resolves itself.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
-use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -87,9 +82,9 @@ struct State {
     target: Target,
     recent: SentChanges,
     /// Each with the time of its repeat, the earliest first.
-    settling: VecDeque<(Instant, SentChanges)>,
-    /// The first and the last `endsAt` that failed requests gave each firing alert.
-    ends: HashMap<AlertId, RangeInclusive<Timestamp>>,
+    settling: VecDeque<(Instant, Vec<AlertId>)>,
+    /// The earliest `endsAt` that the recent requests gave each alert.
+    ends: HashMap<AlertId, Timestamp>,
 }
 
 impl Unanswered {
@@ -113,48 +108,33 @@ impl Unanswered {
     /// Remembers the states of a failed request that was `sent_at`, and may be applied.
     pub(super) fn record(&self, states: &[Accepted], sent_at: Timestamp) {
         let mut state = self.state();
-        if state.recent.len().max(state.ends.len()) >= MAX_ALERTS {
+        if state.recent.len() >= MAX_ALERTS {
             return;
         }
 
         for Accepted { id, alert, .. } in states {
-            if alert.is_resolved_at(sent_at) {
-                state.recent.insert((*id, Change::Resolved));
-                continue;
-            }
-
-            state.recent.insert((*id, Change::Firing));
-            // Without `endsAt`, the Alertmanager chooses the end, and the copy is not recognized.
+            let change =
+                if alert.is_resolved_at(sent_at) { Change::Resolved } else { Change::Firing };
+            state.recent.insert((*id, change));
+            // Without `endsAt`, the Alertmanager chooses the end.
             if !alert.timeout {
-                let end = alert.ends_at;
-                let ends = state.ends.entry(*id).or_insert(end..=end);
-                *ends = end.min(*ends.start())..=end.max(*ends.end());
+                let end = state.ends.entry(*id).or_insert(alert.ends_at);
+                *end = alert.ends_at.min(*end);
             }
         }
     }
 
-    /// Returns true if a failed request explains why the Alertmanager lists an alert with this end.
-    pub(super) fn is_own_copy(&self, id: AlertId, listed_end: Timestamp) -> bool {
-        self.state().ends.get(&id).is_some_and(|ends| {
-            // The API truncates times to milliseconds.
-            *ends.start() < listed_end + Duration::from_millis(1) && listed_end <= *ends.end()
-        })
-    }
-
-    /// The Alertmanager has accepted a request. It `is_idle` if nothing else is pending for it.
-    pub(super) fn on_accepted(&self, is_idle: bool, (now, instant): (Timestamp, Instant)) {
+    /// The Alertmanager has accepted a request.
+    pub(super) fn on_accepted(&self, (now, instant): (Timestamp, Instant)) {
         let mut state = self.state();
-        if !state.recent.is_empty() {
-            let mut recent = std::mem::take(&mut state.recent);
-            // A firing that is applied after its `endsAt` resolves the alert.
-            let expires =
-                |id| state.ends.get(id).is_some_and(|it| *it.start() <= now + REPEAT_DELAY);
-            let expired = recent.iter().filter(|(id, _)| expires(id));
-            let resolves = Vec::from_iter(expired.map(|(id, _)| (*id, Change::Resolved)));
-            recent.extend(resolves);
-            state.settling.push_back((instant + REPEAT_DELAY, recent));
-        } else if is_idle && state.settling.is_empty() {
-            state.ends = HashMap::new();
+        state.recent.clear();
+
+        // A firing that is applied after its `endsAt` resolves the alert too.
+        let ends = std::mem::take(&mut state.ends).into_iter();
+        let resolved =
+            Vec::from_iter(ends.filter(|(_, end)| *end <= now + REPEAT_DELAY).map(|(id, _)| id));
+        if !resolved.is_empty() {
+            state.settling.push_back((instant + REPEAT_DELAY, resolved));
         }
     }
 
@@ -168,10 +148,10 @@ impl Unanswered {
         self.state().settling.front().map(|(at, _)| *at)
     }
 
-    /// The sent changes whose repeat is due.
-    pub(super) fn take_settled(&self, now: Instant) -> Vec<(AlertId, Change)> {
+    /// The alerts whose repeat is due.
+    pub(super) fn take_settled(&self, now: Instant) -> Vec<AlertId> {
         let mut state = self.state();
         let settled = std::iter::from_fn(|| state.settling.pop_front_if(|(at, _)| *at <= now));
-        settled.flat_map(|(_, changes)| changes).collect()
+        settled.flat_map(|(_, ids)| ids).collect()
     }
 }

@@ -3,10 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use percent_encoding::percent_decode_str;
+
 use super::{Fingerprint, LabelSet, LabelSetBuilder, Timestamp};
 
 /// The annotation of a firing that is delivered late: the time at which it really ended.
 pub const ENDED_AT: &str = "tocsin_ended_at";
+/// Likewise, for one that has only timed out: the time of its last push.
+pub const LAST_REPORTED_AT: &str = "tocsin_last_reported_at";
+
+/// What is known of the end of a firing that is delivered late.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lateness {
+    Ended(Timestamp),
+    LastReported(Timestamp),
+}
 
 /// Returns the first non-empty annotation of `summary`, `message` and `description`, or an empty
 /// string.
@@ -48,21 +59,42 @@ pub struct Alert {
 }
 
 impl Alert {
-    /// Notes in the annotations that the alert has ended. Most templates print only the description.
-    pub(crate) fn marked_late(self, ended_at: Timestamp) -> Self {
+    /// Notes in the annotations that the alert is late. Most templates print only the description.
+    pub(crate) fn marked_late(self, lateness: Lateness) -> Self {
         // Another tocsin has marked it.
-        if self.annotations.get(ENDED_AT).is_some() {
+        if self.is_marked_late() {
             return self;
         }
 
-        let ended_at = ended_at.to_rfc3339_millis();
+        let (name, words, at) = match lateness {
+            Lateness::Ended(at) => (ENDED_AT, "ended", at.to_rfc3339_millis()),
+            Lateness::LastReported(at) => {
+                (LAST_REPORTED_AT, "last reported", at.to_rfc3339_millis())
+            }
+        };
+        // With a colon, Alertmanager would parse the text as YAML for PagerDuty's details.
+        let text = self.annotations.get("description").unwrap_or_default();
+        let description = format!("Delivered late, {words} at {at}. {text}");
+
         let mut annotations = LabelSetBuilder::new(&self.annotations);
-        annotations.set(ENDED_AT, &ended_at);
-        if let Some(text) = self.annotations.get("description") {
-            // With a colon, Alertmanager would parse the text as YAML for PagerDuty's details.
-            annotations.set("description", &format!("Delivered late, ended at {ended_at}. {text}"));
-        }
+        annotations.set(name, &at);
+        annotations.set("description", description.trim_end());
         Self { annotations: annotations.build(), ..self }
+    }
+
+    pub(crate) fn is_marked_late(&self) -> bool {
+        [ENDED_AT, LAST_REPORTED_AT].iter().any(|name| self.annotations.get(name).is_some())
+    }
+
+    /// Returns true if the link shows a rule whose whole expression is `vector(NUMBER)`. Such a rule
+    /// always fires, so its likely use is to feed a dead man's switch.
+    pub(crate) fn may_feed_switch(&self) -> bool {
+        let Some((_, query)) = self.generator_url.split_once('?') else { return false };
+        let Some(rest) = query.strip_prefix("g0.expr=vector") else { return false };
+        let argument =
+            percent_decode_str(rest.split('&').next().unwrap_or(rest)).decode_utf8_lossy();
+        let number = argument.strip_prefix('(').and_then(|it| it.strip_suffix(')'));
+        number.is_some_and(|it| it.parse::<f64>().is_ok())
     }
 
     /// The resolve of one of tocsin's own alerts.

@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Accepted, AlertId, Change, Destination, Timestamp};
 
+/// With default timers, Prometheus resends a firing alert at least every 2m.
+pub const RESEND_TIME: Duration = Duration::from_secs(150);
+
 /// The order in which an Alertmanager is sent its alerts, whether they wait in its queue or in the
 /// store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,14 +92,30 @@ pub struct Contact {
     pub is_away: bool,
     /// Whether its status is missing.
     pub is_unidentified: bool,
+    pub is_tocsin: bool,
+    /// Since when other senders can reach its process.
+    pub serving_since: Timestamp,
+    /// By this time, that process has begun to flush.
+    pub dispatches_at: Timestamp,
+    /// That process has run until at least this time.
+    pub running_at: Timestamp,
 }
 
 impl Contact {
     /// One that accepts requests, and serves its status.
     #[must_use]
+    #[cfg(any(test, feature = "internals"))]
     pub fn steady(destination: &Destination, healthy_since: Timestamp) -> Self {
-        let destination = destination.clone();
-        Self { destination, healthy_since, is_away: false, is_unidentified: false }
+        Self {
+            destination: destination.clone(),
+            healthy_since,
+            is_away: false,
+            is_unidentified: false,
+            is_tocsin: false,
+            serving_since: Timestamp::ZERO,
+            dispatches_at: Timestamp::ZERO,
+            running_at: Timestamp::MAX,
+        }
     }
 }
 
@@ -141,9 +160,9 @@ pub struct Fetch {
     pub turn: AlertId,
     /// The changes that have timed out. They count as resends, or they would keep new ones out.
     pub timed_out: BTreeSet<(AlertId, Change)>,
-    /// The changes of failed requests that can no longer be under way. An event that has changed
-    /// since is due again.
-    pub settled: Vec<(AlertId, Change)>,
+    /// The alerts that a failed request may have resolved, and can no longer. An event that fires is due
+    /// again.
+    pub settled: Vec<AlertId>,
 }
 
 impl Fetch {

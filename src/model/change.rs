@@ -58,6 +58,14 @@ pub struct Destination {
     pub url: Arc<str>,
 }
 
+impl Destination {
+    /// Returns true if a reload has made `old` this one: it has the same URL, and its entry is no longer
+    /// among the `entries`. Tenants share a URL, so there may be several of either.
+    pub fn succeeds(&self, old: &Self, mut entries: impl Iterator<Item = [u8; 16]>) -> bool {
+        self.url == old.url && !self.url.is_empty() && entries.all(|set| set != old.set)
+    }
+}
+
 impl fmt::Debug for Destination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {:02x}{:02x}…", self.url, self.set[0], self.set[1])
@@ -259,10 +267,34 @@ pub struct Accepted {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Timing {
     AsPushed,
-    /// It is an event that tocsin retries or resends.
+    /// It is a firing event that tocsin retries or resends.
     LateEvent,
-    /// It is sent as firing, although it has ended at this time.
-    Ended(Timestamp),
+    /// It is sent as firing, although it has ended.
+    Ended(FiringEnd),
+    Resolve(Resolve, FiringEnd),
+}
+
+/// Why a resolve is sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Resolve {
+    /// Its sender has pushed it.
+    Pushed,
+    /// The Alertmanager had accepted it, and has lost it.
+    Resent,
+    /// The Alertmanager has it, but may have applied an old firing since.
+    Repeated,
+    /// The alert has timed out, and the Alertmanager lacks that end.
+    Invented,
+}
+
+/// How a firing has ended, and what the Alertmanagers were sent of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FiringEnd {
+    pub at: Timestamp,
+    /// The latest `endsAt` that it was sent with.
+    pub valid_until: Timestamp,
+    pub is_event: bool,
+    pub is_only_path: bool,
 }
 
 /// The outcome of one state at one destination.

@@ -50,13 +50,15 @@ mod time;
 mod time_interval;
 pub mod unicode;
 
-pub use self::alert::{Alert, ENDED_AT, prefetch, summary};
+pub use self::alert::{Alert, ENDED_AT, LAST_REPORTED_AT, Lateness, prefetch, summary};
 pub use self::backlog::{
-    Contact, DueStates, Fetch, GateReason, Held, PendingAlerts, Refill, RemovedOutcome, Urgency,
+    Contact, DueStates, Fetch, GateReason, Held, PendingAlerts, RESEND_TIME, Refill,
+    RemovedOutcome, Urgency,
 };
 pub use self::change::{
-    Accepted, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
-    RejectedAlert, Sequence, Suppression, Timing, base_url, status_url, ui_url, with_api_v2,
+    Accepted, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, FiringEnd,
+    ForwardOutcome, RejectedAlert, Resolve, Sequence, Suppression, Timing, base_url, status_url,
+    ui_url, with_api_v2,
 };
 pub use self::confirmation::{
     Confirmation, ConfirmationState, ConfirmationSubject, Precedence, Unreceived, UpstreamMute,

@@ -68,6 +68,8 @@ impl Tenants {
         match self.recipient(&name, &sent) {
             Some(tenant) => Ok(Some(tenant.to_owned())),
             None if sent.is_empty() => Ok(None),
+            // It may be the tenant whose file cannot be read yet.
+            None if prepared.config.tenant_error().is_some() => Ok(Some(name.into_owned())),
             None => Err(UnknownTenant(truncate_for_display(&name).into_owned())),
         }
     }
@@ -102,6 +104,13 @@ impl Tenants {
 
     /// Only warns if no entry sends a tenant, because the Alertmanager then merges them anyway.
     pub(in crate::check) fn finding(&self, config: &Config, now: Timestamp) -> Option<Finding> {
+        if let Some(error) = config.tenant_error() {
+            return Some(Finding::failed(
+                error,
+                "Restore that file. The entry's alerts wait until then.",
+            ));
+        }
+
         let sent = sent_tenants(config);
         let mut unsent = self.last_pushes().clone();
         unsent.retain(|name, at| now.since(*at) < PERIOD && self.recipient(name, &sent).is_none());

@@ -15,7 +15,7 @@ use crate::engine::{Input, Routing};
 use crate::forward::{BoxFuture, KnownTargets, Store};
 use crate::model::{
     Accepted, AlertId, Contact, Destination, DueStates, Fetch, ForwardOutcome, PendingAlerts,
-    RelabelRule, RemovedOutcome, Timestamp,
+    RelabelRule, RemovedOutcome, Sequence, Timestamp,
 };
 use crate::net::blocking::run_sized;
 use crate::remote::alertmanager::compile_config;
@@ -97,6 +97,10 @@ impl Store for ForwardStore {
 
     fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()> {
         self.send(Input::Removed { destination, outcome })
+    }
+
+    fn grace_ended(&self, states: Vec<(AlertId, Sequence)>) -> BoxFuture<()> {
+        self.send(Input::GraceEnded(states))
     }
 
     fn report(

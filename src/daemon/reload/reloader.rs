@@ -8,9 +8,14 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::config::{ConfigError, Coordinator, FileWatcher, ReloadStatus};
+use crate::config::{
+    AlertmanagerConfig, Config, ConfigError, Coordinator, FileWatcher, ReloadStatus,
+};
 use crate::daemon::clock;
 use crate::daemon::host::systemd;
+use crate::net::blocking::run_blocking;
+
+const TENANT_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 const MAX_QUEUED_RELOADS: usize = 16;
 /// How often the files are polled, for file systems that do not report changes.
@@ -73,6 +78,7 @@ async fn run(
             },
             () = next_sighup(&mut hangups) => (None, Vec::new()),
             changed = changed(&mut watcher) => (None, changed),
+            () = tenants_readable(Arc::clone(coordinator.current())) => (None, Vec::new()),
         };
 
         // The watcher is updated before the reload, so that an edit during the reload triggers
@@ -86,6 +92,23 @@ async fn run(
         if let Some(request) = request {
             // The client may have gone.
             drop(request.send(result));
+        }
+    }
+}
+
+/// Returns once the tenants' files can be read, if one could not at startup. Its entry's alerts wait for that.
+async fn tenants_readable(config: Arc<Config>) {
+    let Some(err) = config.tenant_error() else { return std::future::pending().await };
+    tracing::error!(
+        component = "configuration",
+        err,
+        "An entry's alerts wait until its tenant's file can be read"
+    );
+    loop {
+        tokio::time::sleep(TENANT_RETRY_DELAY).await;
+        let mut entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+        if run_blocking(|| entries.all(AlertmanagerConfig::has_readable_tenant)) {
+            return;
         }
     }
 }

@@ -142,7 +142,7 @@ impl Engine {
                 && let Some(stored) = self.alerts.at(slot)
             {
                 let labels = stored.alert.labels.clone();
-                let may_be_late = self.ledger.may_owe(slot, stored);
+                let may_be_late = self.ledger.may_owe(self.polled_at, slot, stored);
                 all.push(LabeledFiring { key: *key, firing: firing.clone(), labels, may_be_late });
             }
         }
@@ -164,7 +164,7 @@ impl Engine {
         if stored.phase == Change::Resolved {
             return true;
         }
-        let Some(timeouts) = &self.delivery.timeouts else { return false };
+        let Some(timeouts) = self.delivery.held_timeouts() else { return false };
         !self.delivery.grace.is_firing(stored, now)
             && !timeouts.is_unconfirmed(stored.id, &stored.state(Audience::Routes), now)
     }

@@ -127,7 +127,6 @@ impl Engine {
 impl Engine {
     /// A plan was applied or removed, and the groups follow it already.
     pub(in crate::engine) fn backup_on_plan(&mut self, now: Timestamp) {
-        self.configure_timeouts();
         self.configure_backup(now);
     }
 
@@ -152,9 +151,7 @@ impl Engine {
                 }
             }
             DeliveryInput::TimeoutsConfirmed(ids) => {
-                if let Some(timeouts) = &mut self.delivery.timeouts {
-                    timeouts.confirm(now, ids, &self.alerts);
-                }
+                self.delivery.timeouts.confirm(now, ids, &self.alerts);
             }
 
             // These have hooks of their own.

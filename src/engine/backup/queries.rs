@@ -54,14 +54,13 @@ impl Engine {
 impl Engine {
     /// Its alerts with an unconfirmed timeout, which it has long left out of its pushes.
     pub(crate) fn left_out_by_polled(&self, now: Timestamp) -> impl Iterator<Item = &StoredAlert> {
-        self.delivery.timeouts.iter().flat_map(move |timeouts| {
-            self.alerts.iter().filter(move |stored| {
-                stored.end(Audience::Sender) <= now
-                    && stored.phase == Change::Firing
-                    && self.delivery.direct.resends(stored)
-                    && timeouts.is_left_out(stored)
-                    && timeouts.is_unconfirmed(stored.id, &stored.state(Audience::Routes), now)
-            })
+        let timeouts = &self.delivery.timeouts;
+        self.alerts.iter().filter(move |stored| {
+            stored.end(Audience::Sender) <= now
+                && stored.phase == Change::Firing
+                && self.delivery.direct.resends(stored)
+                && timeouts.is_left_out(stored)
+                && timeouts.is_unconfirmed(stored.id, &stored.state(Audience::Routes), now)
         })
     }
 }

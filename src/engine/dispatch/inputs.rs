@@ -24,8 +24,8 @@ impl LocalDelivery {
             DeliveryInput::Overdue(_)
             | DeliveryInput::Evidence(_)
             | DeliveryInput::FailingPagers(_) => self.needs.is_some(),
-            DeliveryInput::TimeoutsConfirmed(_) => self.timeouts.is_some(),
-            DeliveryInput::DirectPath(_)
+            DeliveryInput::TimeoutsConfirmed(_)
+            | DeliveryInput::DirectPath(_)
             | DeliveryInput::HasOutcomes(_)
             | DeliveryInput::Facts(_) => true,
             DeliveryInput::PeerEntry { key, entry } => self.merge_entry(key, entry, now),

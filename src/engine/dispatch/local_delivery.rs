@@ -45,7 +45,7 @@ pub struct LocalDelivery {
     /// Which alerts need the backup, and so pass the pipeline. `None` if there is no backup.
     pub(in crate::engine) needs: Option<BackupNeeds>,
     /// Which alerts that timed out have really ended. `None` without a backup or local routes.
-    pub(in crate::engine) timeouts: Option<Timeouts>,
+    pub(in crate::engine) timeouts: Timeouts,
     /// Where the polled Prometheus sends alerts itself. Only the backup writes it.
     pub(in crate::engine) direct: DirectPath,
     pub(in crate::engine) balance: Balance,

@@ -13,7 +13,6 @@ use super::local_delivery::LocalDelivery;
 use super::nflog::Nflog;
 use super::pipeline::driver::FlushInput;
 use super::receipts::Receipts;
-use crate::engine::backup::need::timeouts::Timeouts;
 use crate::engine::cluster::Cluster;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::model::Timestamp;
@@ -139,7 +138,7 @@ impl LocalDelivery {
     pub(in crate::engine) fn set_clock_back(&mut self, now: Timestamp, by: Duration) {
         self.dispatcher.set_clock_back(now, by);
         self.needs.iter_mut().for_each(|needs| needs.set_clock_back(by));
-        self.timeouts.iter_mut().for_each(Timeouts::restart);
+        self.timeouts.restart();
         self.silences.matches.start_over();
         self.firings.set_clock_back(now);
         self.filled_at = (self.filled_at - by).max(Timestamp::ZERO);

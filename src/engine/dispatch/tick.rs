@@ -156,7 +156,11 @@ impl LocalDelivery {
                 nflog: &mut self.nflog,
                 firings: &mut self.firings,
                 needs: self.needs.as_ref(),
-                timeouts: self.timeouts.as_ref(),
+                timeouts: self
+                    .plan
+                    .as_ref()
+                    .is_some_and(|it| it.holds_timeouts())
+                    .then_some(&self.timeouts),
                 due: due.as_deref(),
                 counts: &mut self.counts,
                 balance: &mut self.balance,

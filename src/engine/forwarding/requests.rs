@@ -30,15 +30,16 @@ impl Engine {
             refill => self.refill(now, to, refill),
         }
 
-        // Until the Alertmanager accepts a request, its configuration may be unknown.
-        if !to.is_away && self.ledger.has_unseen(&to.destination) {
-            self.poll(now);
-            let steps = self.ledger.review_late(now, &to.destination, &self.alerts);
-            self.record_late(now, steps);
-        }
+        self.review_late(now, to);
 
         let to = Recipient::new(to, &self.delivery.direct);
-        self.ledger.backlog(now, to, &fetch, self.delivery.grace, &self.alerts)
+        self.ledger.backlog(
+            now,
+            to,
+            &fetch,
+            (self.delivery.grace, &self.delivery.timeouts),
+            &self.alerts,
+        )
     }
 
     /// Decides what a restarted Alertmanager gets from tocsin. The pushes that tocsin skips are
@@ -47,7 +48,7 @@ impl Engine {
         let destination = &to.destination;
         // A replay fires the timers before it applies a record.
         self.poll(now);
-        if refill.is_restart() && self.ledger.lose_unseen(now, destination) {
+        if refill.is_restart() && self.ledger.lose_changes(now, destination) {
             self.revision += 1;
             self.unwritten_records.push(record::restarted(now, destination));
         }
@@ -93,8 +94,7 @@ impl Engine {
         accepted: bool,
     ) -> bool {
         self.ledger.note_attempt(now, to, accepted);
-        let has_finished =
-            accepted && self.ledger.finish_unseen(now, to, &self.alerts, self.is_replaying);
+        let has_finished = accepted && self.ledger.finish_kept(now, to);
         self.backup_on_attempt(now, to, accepted) || has_finished
     }
 

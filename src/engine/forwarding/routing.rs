@@ -3,16 +3,29 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::engine::routing::inhibit_rule::InhibitRule;
 use crate::engine::routing::plan::Plan;
-use crate::engine::routing::route::RouteOptions;
+use crate::engine::routing::route::{RouteOptions, matches_all};
 use crate::model::{LabelSet, RelabelRule, Timestamp, hash_labels, relabel_for_entry};
 
 /// A route with a longer `group_interval` is no pager's.
 const MAX_INTERVAL: Duration = Duration::from_mins(15);
 pub(super) const MAX_HOLD: Duration = Timers::new(Duration::ZERO, MAX_INTERVAL).hold;
-const DEFAULT_TIMERS: Timers = Timers::new(Duration::from_secs(30), Duration::from_mins(5));
+/// Without a plan, any firing may page, and the default `group_interval` is the best guess.
+const UNKNOWN_TIMERS: Timers = Timers::new(Duration::ZERO, Duration::from_mins(5));
 /// Time intervals have no finer resolution.
 const MINUTE: Duration = Duration::from_mins(1);
+
+/// A route, and the hash of a group's labels.
+pub(super) type GroupKey = (usize, u64);
+/// An inhibition rule's number, and the hash of its `equal` labels.
+pub(super) type InhibitKey = (usize, u64);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Side {
+    Source,
+    Target,
+}
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Timers {
@@ -48,11 +61,50 @@ impl Routing {
 
     /// `None` if the alert reaches no integration.
     pub(super) fn timers(&self, labels: &LabelSet) -> Option<Timers> {
-        let Some(plan) = &self.plan else { return Some(DEFAULT_TIMERS) };
+        let Some(plan) = &self.plan else { return Some(UNKNOWN_TIMERS) };
         let routes = self.notifying_routes(plan, labels);
         let wait = routes.iter().map(|it| it.group_wait).min()?;
         let interval = routes.iter().map(|it| it.group_interval.max(it.group_wait)).max()?;
         Some(Timers::new(wait, interval.min(MAX_INTERVAL)))
+    }
+
+    /// Any group is flushed within this time.
+    pub(super) fn longest_hold(&self) -> Duration {
+        let Some(plan) = &self.plan else { return UNKNOWN_TIMERS.hold };
+        let intervals =
+            plan.routes.iter().map(|it| it.options.group_interval.max(it.options.group_wait));
+        Timers::new(Duration::ZERO, intervals.max().unwrap_or_default().min(MAX_INTERVAL)).hold
+    }
+
+    /// The inhibition rules that the alert matches. One that matches both sides counts as a source.
+    pub(super) fn inhibit_sides(&self, labels: &LabelSet) -> Vec<(InhibitKey, Side)> {
+        let rules = self.plan.as_ref().map_or(&[][..], |plan| &plan.inhibit_rules);
+        let Some(labels) = rules.first().and_then(|_| self.sent(labels)) else { return Vec::new() };
+
+        let side = |(number, rule): (usize, &InhibitRule)| {
+            let side = if matches_all(&rule.source_matchers, &labels) {
+                Side::Source
+            } else {
+                matches_all(&rule.target_matchers, &labels).then_some(Side::Target)?
+            };
+            Some(((number, rule.equal_hash(&labels)), side))
+        };
+        rules.iter().enumerate().filter_map(side).collect()
+    }
+
+    pub(super) fn inhibit_keys(&self, labels: &LabelSet, side: Side) -> Vec<InhibitKey> {
+        self.inhibit_sides(labels).into_iter().filter(|it| it.1 == side).map(|it| it.0).collect()
+    }
+
+    pub(in crate::engine) fn is_inhibitor(&self, labels: &LabelSet) -> bool {
+        !self.inhibit_keys(labels, Side::Source).is_empty()
+    }
+
+    /// Returns true if each route that notifies the alert groups it by `alertname`.
+    pub(super) fn groups_by_name(&self, labels: &LabelSet) -> bool {
+        let Some(plan) = &self.plan else { return false };
+        let routes = self.notifying_routes(plan, labels);
+        routes.iter().all(|route| route.group_labels(labels).get("alertname").is_some())
     }
 
     /// Returns true if time intervals mute each of the alert's routes throughout this period.
@@ -74,9 +126,8 @@ impl Routing {
         notifying.filter_map(|route| Some(&*plan.routes.get(route)?.options)).collect()
     }
 
-    /// The alert's groups, each as its route and the hash of its labels. Most routes group by
-    /// `alertname`, so that is assumed without a plan.
-    pub(super) fn groups(&self, labels: &LabelSet) -> impl Iterator<Item = (usize, u64)> + use<> {
+    /// The alert's groups. Most routes group by `alertname`, so that is assumed without a plan.
+    pub(super) fn groups(&self, labels: &LabelSet) -> impl Iterator<Item = GroupKey> + use<> {
         let groups = self.sent(labels).map(|labels| match &self.plan {
             None => vec![(0, hash_labels(&labels.only(|name| name == "alertname")))],
             Some(plan) => {

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap};
+use std::ops::Range;
 use std::sync::Arc;
 
 use smol_str::SmolStr;
@@ -128,6 +129,14 @@ impl SilenceTable {
             found.extend(stored.filter(|stored| wanted(stored) && self.applies(stored, labels)));
         }
         found
+    }
+
+    /// When each silence applies that matches the alert, and overlaps `period`.
+    #[must_use]
+    pub fn periods(&self, labels: &LabelSet, period: Range<Timestamp>) -> Vec<Range<Timestamp>> {
+        let of = |it: &StoredSilence| it.silence.starts_at..it.silence.ends_at;
+        let overlaps = |it: &StoredSilence| of(it).start <= period.end && period.start < of(it).end;
+        self.matching(labels, &MatchedSilences::default(), overlaps).into_iter().map(of).collect()
     }
 
     /// The silences and acknowledgements that applied to an alert between `since` and `until`,

@@ -35,8 +35,7 @@ pub(super) fn sections(
         ]
     });
     let firings = backup.outcomes.as_ref().map(OpenFirings::stored);
-    let timeouts = delivery.timeouts.iter().filter_map(|timeouts| section(TIMEOUTS, timeouts));
-    timeouts
+    (section(TIMEOUTS, &delivery.timeouts).into_iter())
         .chain(sections.flatten())
         .chain(section(DIRECT_PATH, &delivery.direct))
         .chain(section(OPEN_FIRINGS, &firings))
@@ -62,10 +61,8 @@ pub(super) fn restore(
     if let Some((_, content)) = sections.iter().find(|(number, _)| *number == DIRECT_PATH) {
         delivery.direct = Reader::new(content).value("direct path")?;
     }
-    if delivery.plan.as_ref().is_some_and(|plan| plan.holds_timeouts()) {
-        let stored = sections.iter().find(|(number, _)| *number == TIMEOUTS);
-        let timeouts = stored.map(|(_, content)| Reader::new(content).value("timeouts"));
-        delivery.timeouts = Some(timeouts.transpose()?.unwrap_or_default());
+    if let Some((_, content)) = sections.iter().find(|(number, _)| *number == TIMEOUTS) {
+        delivery.timeouts = Reader::new(content).value("timeouts")?;
     }
 
     let Some(needs) = &mut delivery.needs else { return Ok(delivery) };

@@ -2,15 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::backup_snapshot;
 use super::codec::{DecodeError, Reader};
+use super::legacy::v12;
+use crate::engine::forwarding::late::ended::EndedFiring;
+use crate::engine::forwarding::late::state::Unseen;
 use crate::engine::forwarding::ledger::Ledger;
-use crate::engine::forwarding::ledger::ended::EndedFiring;
-use crate::engine::forwarding::ledger::exposure::{Exposure, Unseen};
 use crate::engine::forwarding::ledger::removed::Removed;
-use crate::engine::store::alerts::Alerts;
+use crate::engine::forwarding::ledger::state::Kept;
+use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, Timestamp};
 
 /// Versions 9 to 11 have only this: for each destination, its kept events with their timeouts there.
@@ -18,33 +21,46 @@ pub(super) const KEPT_EVENTS: u8 = 30;
 pub(super) const FORWARDING: u8 = 34;
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
-struct Stored {
+struct Stored<D> {
     tracks_since: Option<Timestamp>,
     /// In the order of the destinations. Those at the end are left out if they have nothing.
-    destinations: Vec<StoredDestination>,
+    destinations: Vec<D>,
     ended: BTreeMap<AlertId, EndedFiring>,
     removed: Vec<Removed>,
 }
 
-#[derive(PartialEq, Serialize, Deserialize)]
-struct StoredDestination {
-    late_at: Timestamp,
-    unseen: BTreeMap<AlertId, Unseen>,
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub(in crate::engine) struct StoredDestination {
+    pub(super) late_at: Timestamp,
+    pub(super) unseen: BTreeMap<AlertId, Unseen>,
+    pub(super) kept: BTreeMap<AlertId, Kept>,
+}
+
+fn by_id<T: Copy>(all: &BTreeMap<AlertSlot, T>, alerts: &Alerts) -> BTreeMap<AlertId, T> {
+    all.iter().filter_map(|(slot, it)| Some((alerts.at(*slot)?.id, *it))).collect()
+}
+
+fn by_slot<T>(all: BTreeMap<AlertId, T>, alerts: &Alerts) -> BTreeMap<AlertSlot, T> {
+    all.into_iter().filter_map(|(id, it)| Some((alerts.slot_of_id(id)?, it))).collect()
 }
 
 pub(super) fn section(ledger: &Ledger, alerts: &Alerts) -> Option<(u8, Vec<u8>)> {
     let mut destinations = Vec::from_iter(ledger.destinations().iter().map(|state| {
-        let unseen = state.unseen.iter().filter_map(|(slot, it)| Some((alerts.at(*slot)?.id, *it)));
-        StoredDestination { late_at: state.late_at, unseen: unseen.collect() }
+        let (unseen, kept) = (by_id(&state.unseen, alerts), by_id(&state.kept, alerts));
+        StoredDestination { late_at: state.late_at, unseen, kept }
     }));
-    while destinations.pop_if(|it| it.unseen.is_empty() && it.late_at.is_zero()).is_some() {}
+    while destinations
+        .pop_if(|it| it.unseen.is_empty() && it.kept.is_empty() && it.late_at.is_zero())
+        .is_some()
+    {}
 
-    let (ended, removed) = (ledger.ended.clone(), ledger.removed.clone());
+    let (ended, removed) = (ledger.ended.all().clone(), ledger.removed.clone());
     let stored = Stored { tracks_since: ledger.tracks_since, destinations, ended, removed };
     backup_snapshot::section(FORWARDING, &stored)
 }
 
 pub(super) fn restore(
+    version: u8,
     ledger: &mut Ledger,
     alerts: &Alerts,
     sections: &[(u8, Vec<u8>)],
@@ -52,31 +68,43 @@ pub(super) fn restore(
     let mut stored = Stored::default();
     for (section, content) in sections {
         match *section {
-            FORWARDING => stored = Reader::new(content).value("forwarding state")?,
+            FORWARDING if version <= v12::VERSION => {
+                stored = read::<v12::StoredDestination>(content)?
+            }
+            FORWARDING => stored = read::<StoredDestination>(content)?,
             KEPT_EVENTS => stored.destinations = read_kept_events(content)?,
             _ => {}
         }
     }
 
     for (state, own) in ledger.destinations_mut().iter_mut().zip(stored.destinations) {
-        let unseen = own.unseen.into_iter();
-        state.unseen = unseen.filter_map(|(id, it)| Some((alerts.slot_of_id(id)?, it))).collect();
+        (state.unseen, state.kept) = (by_slot(own.unseen, alerts), by_slot(own.kept, alerts));
         state.late_at = own.late_at;
     }
-    ledger.tracks_since = stored.tracks_since;
-    (ledger.ended, ledger.removed) = (stored.ended, stored.removed);
+    stored.ended.into_iter().for_each(|(id, ended)| ledger.ended.insert(id, ended));
+    (ledger.tracks_since, ledger.removed) = (stored.tracks_since, stored.removed);
     Ok(())
+}
+
+fn read<D: DeserializeOwned + Into<StoredDestination>>(
+    content: &[u8],
+) -> Result<Stored<StoredDestination>, DecodeError> {
+    let Stored::<D> { tracks_since, destinations, ended, removed } =
+        Reader::new(content).value("forwarding state")?;
+    Ok(Stored {
+        tracks_since,
+        destinations: destinations.into_iter().map(D::into).collect(),
+        ended,
+        removed,
+    })
 }
 
 fn read_kept_events(content: &[u8]) -> Result<Vec<StoredDestination>, DecodeError> {
     let all: Vec<BTreeMap<AlertId, Option<Timestamp>>> =
         Reader::new(content).value("kept events")?;
-    let upgrade = |kept: BTreeMap<_, _>| StoredDestination {
-        late_at: Timestamp::ZERO,
-        unseen: kept
-            .into_iter()
-            .map(|(id, at)| (id, Unseen::kept(Exposure::of_kept(at))))
-            .collect(),
+    let upgrade = |kept: BTreeMap<_, Option<_>>| StoredDestination {
+        kept: kept.into_iter().map(|(id, at)| (id, at.map_or(Kept::Unsent, Kept::Until))).collect(),
+        ..StoredDestination::default()
     };
     Ok(all.into_iter().map(upgrade).collect())
 }

@@ -3,7 +3,7 @@
 use std::io::BufRead;
 
 use super::codec::{DecodeError, VERSION};
-use super::legacy::{self, v1, v9};
+use super::legacy::{self, v1, v9, v12};
 use super::replay::Replayed;
 use super::snapshot::MAGIC;
 use crate::engine::engine::Engine;
@@ -81,6 +81,7 @@ impl Loader {
         if let Some(migration) = self.v1.take() {
             migration.finish(&mut self.engine);
             v9::upgrade(&mut self.engine);
+            v12::upgrade(&mut self.engine);
             legacy::correct(&mut self.engine, v1::VERSION);
         }
     }

@@ -10,7 +10,7 @@
 //! - 4 delivery: a `DeliveryRecord`, as a value.
 //! - 5 attempted: the destination, then 1 if it accepted the request.
 //! - 11 rejected: the destination, the alert's id and the reason.
-//! - 14 restarted: the destination, if it had an unseen firing.
+//! - 14 restarted: the destination, if it had a change that was still owed.
 //! - 15 unreachable: the destination, if a kept event timed out there meanwhile.
 //! - 16 removed: the destination, then its `RemovedOutcome`, as a value.
 //! - 17 late: a `LateStep`, as a value.
@@ -28,13 +28,13 @@ use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_destination, read_id, write_destination, write_id,
 };
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v5};
+use super::legacy::{v2, v5, v12};
 use super::record_kind::{
     ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, LATE, OUTCOMES, REJECTED,
     REMOVED, RESTARTED, UNREACHABLE, begin_record,
 };
+use crate::engine::forwarding::late::state::LateStep;
 use crate::engine::forwarding::ledger::RecordedOutcome;
-use crate::engine::forwarding::ledger::exposure::LateStep;
 use crate::model::lz4::decompress_block;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, RemovedOutcome, Timestamp};
 
@@ -218,6 +218,9 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
         RESTARTED => Record::Restarted(read_destination(&mut reader)?),
         UNREACHABLE => Record::Unreachable(read_destination(&mut reader)?),
         REMOVED => Record::Removed(read_destination(&mut reader)?, reader.value("outcome")?),
+        LATE if version <= v12::VERSION => {
+            Record::Late(reader.value::<v12::LateStep>("step of late delivery")?.into())
+        }
         LATE => Record::Late(reader.value("step of late delivery")?),
         REJECTED => {
             let destination = read_destination(&mut reader)?;

@@ -109,7 +109,7 @@ impl Engine {
                 replayed.count(self.note_attempt(now, &destination, accepted));
             }
             Record::Restarted(destination) => {
-                replayed.count(self.ledger.lose_unseen(now, &destination))
+                replayed.count(self.ledger.lose_changes(now, &destination))
             }
             Record::Unreachable(destination) => {
                 replayed.count(self.note_unreachable(now, &destination));

@@ -33,7 +33,7 @@ use super::codec::{
 use super::delivery_snapshot;
 use super::delivery_snapshot::SILENCE_OWNERS;
 use super::ledger_snapshot::{self, FORWARDING, KEPT_EVENTS};
-use super::legacy::{self, v9};
+use super::legacy::{self, v9, v12};
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
@@ -335,13 +335,16 @@ impl Snapshot {
             ..Engine::new(limits)
         };
 
-        ledger_snapshot::restore(&mut engine.ledger, &engine.alerts, &self.delivery)?;
+        ledger_snapshot::restore(self.version, &mut engine.ledger, &engine.alerts, &self.delivery)?;
         if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == LOST_EVENTS) {
             engine.ledger.lost_events = Reader::new(content).value("lost events")?;
         }
         engine.backup_on_restore();
         if self.version <= v9::VERSION {
             v9::upgrade(&mut engine);
+        }
+        if self.version <= v12::VERSION {
+            v12::upgrade(&mut engine);
         }
         legacy::correct(&mut engine, self.version);
         Ok(engine)
@@ -386,8 +389,7 @@ fn read_alerts(section: &[u8], destinations: usize) -> Result<FlaggedAlerts, Dec
     while !reader.is_empty() {
         let stored = read_alert(reader, &mut url)?;
         let flags = reader.fixed(destinations, "flags")?;
-        let progress: Option<_> = flags.iter().copied().map(Progress::from_stored).collect();
-        alerts.push((stored, progress.ok_or(DecodeError::Invalid("flag"))?));
+        alerts.push((stored, flags.iter().copied().map(Progress::from_stored).collect()));
     }
     Ok(alerts)
 }

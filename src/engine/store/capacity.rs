@@ -9,11 +9,12 @@ const GROUP_BYTES: usize = 2000;
 const CONFIRMATION_BYTES: usize = 750;
 
 impl Engine {
-    /// The approximate memory use of the alerts, their groups and their confirmation.
+    /// The approximate memory use of the alerts, their ended firings, their groups and their confirmation.
     #[must_use]
     pub fn store_bytes(&self) -> usize {
         let dispatcher = &self.delivery.dispatcher;
         self.alerts.bytes()
+            + self.ledger.ended.bytes()
             + (dispatcher.len() + dispatcher.waiting.len()) * GROUP_BYTES
             + self.alerts.len() * self.confirmed_entries() * CONFIRMATION_BYTES
     }

@@ -134,7 +134,7 @@ impl Engine {
     fn is_needed(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
         self.ledger.is_pending(slot)
             || self.ledger.keeps(slot)
-            || self.ledger.may_owe(slot, stored)
+            || self.ledger.may_owe(self.polled_at, slot, stored)
             || self.ledger.is_at_removed(stored)
             || self.delivery.holds(stored.id, &stored.alert.labels)
     }
@@ -187,7 +187,8 @@ impl Engine {
             if !grace.is_firing(stored, due) && grace.end_of(stored) > self.swept_at {
                 let alert = stored.state(Audience::Routes);
                 // An event that is stored only for late delivery has ended at its own time.
-                let is_late = self.ledger.may_owe(slot, stored) && !self.ledger.is_accepted(slot);
+                let is_late =
+                    self.ledger.may_owe(due, slot, stored) && !self.ledger.is_accepted(slot);
                 let ended = if is_late { alert } else { grace.shown(&alert) };
                 reports.push(due, Report::TimedOut(ended));
             }
@@ -215,6 +216,7 @@ impl Engine {
                 && (is_unnoticed
                     || due.since(stored.resolved_at().max(alert.starts_at)) >= retention)
                 && !self.is_needed(slot, stored)
+                && !self.ledger.may_be_open(slot)
         };
 
         let resolved = self.alerts.slots().filter(|(slot, stored)| is_expired(*slot, stored));

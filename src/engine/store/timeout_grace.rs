@@ -20,7 +20,6 @@ impl StoreLimits {
     /// before its targets would cause a page for each of them.
     pub(in crate::engine) fn may_extend(&self, alert: &Alert) -> bool {
         !alert.timeout
-            && alert.ends_at > alert.updated_at
             && !self.timeout_grace_except.iter().any(|matchers| matchers.matches(&alert.labels))
     }
 }

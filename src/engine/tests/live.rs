@@ -10,7 +10,10 @@ use crate::engine::{
     Input, MuteReason, NotifyStatus, Options, PlanDefinition, Report, ReportLevel, RouteDefinition,
     StatusView,
 };
-use crate::model::{Destination, NamedTimeInterval, Silence, TimeInterval, TimeRange, Timestamp};
+use crate::model::{
+    Contact, Destination, Fetch, NamedTimeInterval, Refill, Silence, TimeInterval, TimeRange,
+    Timestamp,
+};
 
 fn live(sim: &Sim) -> StatusView {
     sim.engine.live(sim.now)
@@ -232,6 +235,8 @@ fn an_alert_that_several_alertmanagers_missed_counts_once() {
     sim.fire(&[("name", "a")]);
     sim.resolve(&[("name", "a")]);
     assert_eq!(sim.engine.undelivered(sim.now).unnoticed, 0, "a request may still be in flight");
+    let contact = Contact::steady(&to("http://one"), sim.now);
+    sim.engine.backlog(sim.now, &contact, Fetch::new(Refill::Nothing, 10));
     sim.advance(secs(180));
     assert_eq!(sim.engine.undelivered(sim.now).unnoticed, 1);
 }

@@ -54,7 +54,10 @@ fn validities(sim: &Sim) -> (u64, Option<u64>) {
     let stored = sim.engine.alerts().get(&labels(DISK)).unwrap();
     let batch =
         sim.engine.batch(sim.now, &Contact::steady(&alertmanager(), START), &[stored.id]).states;
-    (minutes(stored.alert.ends_at), batch.first().map(|state| minutes(state.alert.ends_at)))
+    (
+        minutes(stored.end(crate::engine::Audience::Routes)),
+        batch.first().map(|state| minutes(state.alert.ends_at)),
+    )
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -55,9 +55,8 @@ fn only_an_alert_that_fired_at_the_stop_is_restored_by_repeated_restarts() {
         sim.checkpoint();
         sim.kill();
         let grace = sim.engine.delivery.grace;
-        let alerts = sim.engine.alerts().iter().map(|stored| &stored.alert);
-        let firing = alerts.filter(|alert| grace.is_firing(alert, sim.now));
-        let names: Vec<_> = firing.filter_map(|alert| alert.labels.get("name")).collect();
+        let firing = sim.engine.alerts().iter().filter(|stored| grace.is_firing(*stored, sim.now));
+        let names: Vec<_> = firing.filter_map(|stored| stored.alert.labels.get("name")).collect();
         assert_eq!(names, ["restored"]);
     }
 }

@@ -206,7 +206,7 @@ fn a_noisy_rule_evicts_no_event_that_waits_for_an_alertmanager() {
 }
 
 #[test]
-fn a_resolved_alert_is_removed_once_every_destination_has_accepted_it() {
+fn a_resolved_alert_is_removed_once_every_destination_has_had_it_for_a_flush() {
     let mut engine = Engine::new(StoreLimits::default());
     engine.handle(at(0), active(&["am"]));
     engine.handle(at(0), alerts(vec![alert("a", 0, 240)]));
@@ -214,8 +214,12 @@ fn a_resolved_alert_is_removed_once_every_destination_has_accepted_it() {
     engine.poll(at(100 + 3600));
     assert_eq!(engine.alerts().len(), 1, "its resolve is pending");
     engine.handle(at(3800), outcome("am", &ended[0], ChangeOutcome::Delivered));
-    engine.poll(at(3900));
-    assert_eq!(engine.alerts().len(), 0);
+    let contact = Contact::steady(engine.ledger().balances().next().unwrap().0, at(0));
+    for (now, stored) in [(3900, 1), (6000, 0)] {
+        engine.backlog(at(now), &contact, Fetch::new(Refill::Nothing, 10));
+        engine.poll(at(now + 100));
+        assert_eq!(engine.alerts().len(), stored);
+    }
     assert_eq!(
         (count(&engine, ChangeOutcome::Unnoticed), count(&engine, ChangeOutcome::Delivered)),
         (1, 1)

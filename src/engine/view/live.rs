@@ -13,7 +13,7 @@ use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 use crate::engine::backup::need::withheld::Withheld;
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
-use crate::engine::forwarding::ledger::exposure::Exposure;
+use crate::engine::forwarding::ledger::state::Kept;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
@@ -146,7 +146,7 @@ impl Engine {
             alerts,
             timed_out,
             held: self.delivery.held_alerts(now),
-            late_events: self.ledger.late_events(&self.alerts, now),
+            late_events: self.ledger.waiting_events(&self.alerts, now),
             pending_late: (self.ledger.pending_late(&self.alerts, now))
                 .map(|(alert, to)| (Arc::clone(alert), Arc::clone(&to.url)))
                 .collect(),
@@ -187,9 +187,9 @@ impl Engine {
     /// Returns true if a kept event fires at an Alertmanager, or waits for an entry that lacks it.
     pub(super) fn is_kept_firing(&self, slot: AlertSlot, now: Timestamp) -> bool {
         let all = self.ledger.destinations();
-        all.iter().any(|state| match state.kept(slot) {
-            Some(Exposure::Shown { until, .. }) => until > now,
-            Some(Exposure::Unsent) => {
+        all.iter().any(|state| match state.kept.get(&slot) {
+            Some(Kept::Until(timeout)) => *timeout > now,
+            Some(Kept::Unsent) => {
                 let mut entry = all.iter().filter(|it| it.destination.set == state.destination.set);
                 state.is_pending(slot) && !entry.any(|it| it.has_accepted(slot))
             }

@@ -1,5 +1,7 @@
 //! What the result of a request does to an Alertmanager's queue, suspects and backoff.
 
+use std::time::Duration;
+
 use tokio::time::Instant;
 
 use super::{Alertmanager, Batch};
@@ -12,6 +14,9 @@ use crate::model::{AlertId, Sequence, Timestamp};
 /// After this many consecutive failures, including those of empty requests, bisecting stops and the
 /// suspects return to the queue. The Alertmanager is down, so no alert is to blame.
 const BISECT_RESET_FAILURES: u32 = 8;
+/// The store reviews what an Alertmanager is owed when it is asked for the backlog. No push announces a
+/// timeout or a repeat, so each probe leads to that.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(25);
 
 /// An alert that the Alertmanager rejected permanently in a request of its own.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,7 +52,7 @@ impl Alertmanager {
 
         if let PostVerdict::Failed { .. } = verdict {
             self.recovery = Recovery::Away;
-            self.observed.set_listing(None);
+            self.observed.forget_lists();
         }
 
         match verdict {
@@ -79,9 +84,12 @@ impl Alertmanager {
                 None
             }
             PostVerdict::Failed { error, blames_server, retry_after } => {
+                // Probes alternate with batches, so a batch may have only every other count.
+                let failures = self.health.failures() + 1;
                 if blames_server {
                     self.put_back(batch.ids, now, instant);
-                } else if (self.health.failures() + 1).is_multiple_of(BISECT_RESET_FAILURES) {
+                } else if failures >= BISECT_RESET_FAILURES && failures % BISECT_RESET_FAILURES <= 1
+                {
                     let mut waiting = batch.ids;
                     waiting.extend(self.bisector.reset());
                     self.queue.put_back(&waiting, now);
@@ -138,10 +146,12 @@ impl Alertmanager {
         let is_idle = !has_more && self.gate_reason().is_none();
         self.recovery.on_accepted(has_more);
         self.restart.on_accepted(if has_more { Traffic::Busy } else { Traffic::Idle });
-        self.unanswered.on_accepted(is_idle, (now, instant));
+        self.unanswered.on_accepted((now, instant));
         if is_idle {
-            self.observed.set_listing(None);
+            self.observed.forget_lists();
         }
+
+        self.needs_backlog |= self.fetched_at.is_some_and(|at| at + REVIEW_INTERVAL <= instant);
 
         // An accepted probe does not show that alerts get through.
         if !ids.is_empty() {

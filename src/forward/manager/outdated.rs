@@ -1,14 +1,29 @@
 //! Leaves out the late resolves and the late firings of alerts that are firing again.
 //!
 //! While the Alertmanager or tocsin was down, another sender may have delivered a newer state, and the
-//! last write wins in Alertmanager.
+//! last write wins in Alertmanager. But a frozen Alertmanager also applies tocsin's own old firing
+//! late. That one is recognized by its `endsAt`, and never counts as newer.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Manager;
 use super::state::{Recipient, SendResult};
-use crate::forward::observed::Listing;
-use crate::model::{Accepted, ChangeOutcome, Timing};
+use crate::forward::listing::{Listing, Names};
+use crate::forward::post::Listed;
+use crate::model::{Accepted, Alert, ChangeOutcome, FiringEnd, Resolve, Suppression, Timing};
+
+/// The API truncates times to this.
+pub(super) const PRECISION: Duration = Duration::from_millis(1);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Send,
+    /// A newer firing is listed.
+    Outdated,
+    /// It is not sent this time, and stays owed.
+    Skip,
+}
 
 impl Manager {
     /// Returns the states to send, or why none can be sent.
@@ -17,47 +32,79 @@ impl Manager {
         to: &Recipient,
         states: Vec<Accepted>,
     ) -> Result<Vec<Accepted>, SendResult> {
-        let now = (self.0.options.clock)();
-        let is_repeat =
-            |state: &Accepted| state.timing == Timing::LateEvent && state.change.is_none();
-        let is_late = |state: &Accepted| {
-            (to.is_failing || state.alert.updated_at < to.contact.healthy_since || is_repeat(state))
-                && (state.alert.is_resolved_at(now) || matches!(state.timing, Timing::Ended(_)))
+        let is_late = |state: &&Accepted| match state.timing {
+            Timing::AsPushed | Timing::LateEvent => false,
+            Timing::Resolve(Resolve::Pushed, _) => {
+                to.is_failing || state.alert.updated_at < to.contact.healthy_since
+            }
+            Timing::Resolve(..) | Timing::Ended(_) => true,
         };
-        if !states.iter().any(is_late) {
+        if !states.iter().any(|it| is_late(&it)) {
             return Ok(states);
         }
 
-        let firing = match to.observed.listing() {
-            Some(firing) => firing,
-            None => self.list_firing(to).await?,
+        let names = Names::of(states.iter().filter(is_late));
+        let listing = match to.observed.listing(&names) {
+            Some(listing) => listing,
+            // A backlog of many names would otherwise take one listing for each batch.
+            None if to.observed.has_listing() => self.list_firing(to, Names::All).await?,
+            None => self.list_firing(to, names).await?,
         };
 
-        let fires_again = |state: &Accepted| {
-            let Some(listed) = firing.get(&state.alert.labels) else { return false };
-            // After a restart, another tocsin may have resent the very firing that this resolve ends.
-            let is_newer = if is_repeat(state) {
-                listed.starts_at > state.alert.starts_at
-            } else {
-                listed.updated_at > state.alert.updated_at
-            };
-            is_late(state) && is_newer && !to.unanswered.is_own_copy(state.id, listed.ends_at)
-        };
-        let (outdated, states): (Vec<_>, Vec<_>) = states.into_iter().partition(fires_again);
+        let (mut send, mut outdated, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
+        for state in states {
+            match if is_late(&&state) { judge(&state, &listing) } else { Verdict::Send } {
+                Verdict::Send => send.push(state),
+                Verdict::Outdated => outdated.push(state),
+                Verdict::Skip => skipped.push(state),
+            }
+        }
         self.leave_out(to, &outdated, ChangeOutcome::Superseded).await;
-        Ok(states)
+        self.leave_out(to, &skipped, ChangeOutcome::Suppressed(Suppression::NothingNew)).await;
+        Ok(send)
     }
 
-    async fn list_firing(&self, to: &Recipient) -> Result<Listing, SendResult> {
+    async fn list_firing(&self, to: &Recipient, names: Names) -> Result<Arc<Listing>, SendResult> {
         match to.handshake_before_alerts(&*self.0.store).await {
             SendResult::Connected if to.observed.holds_resolves() => Err(SendResult::Outdated),
             SendResult::Connected => {
-                let url = Arc::clone(&to.contact.destination.url);
-                let firing = Arc::new(to.entry.client.firing(url, to.entry.config.timeout).await);
-                to.observed.set_listing(Some(Arc::clone(&firing)));
-                Ok(firing)
+                let listing =
+                    Arc::new(Listing::read(&to.entry, &to.contact.destination.url, names).await);
+                to.observed.set_listing(Arc::clone(&listing));
+                Ok(listing)
             }
             interrupted => Err(interrupted),
         }
     }
+}
+
+fn judge(state: &Accepted, listing: &Listing) -> Verdict {
+    let (kind, end) = match state.timing {
+        Timing::Resolve(kind, end) => (kind, end),
+        Timing::Ended(end) => (Resolve::Pushed, end),
+        Timing::AsPushed | Timing::LateEvent => return Verdict::Send,
+    };
+    let Some(firing) = &listing.firing else {
+        let is_senders_own = matches!(kind, Resolve::Pushed | Resolve::Resent);
+        return if is_senders_own || end.is_only_path { Verdict::Send } else { Verdict::Skip };
+    };
+
+    match firing.get(&state.alert.labels) {
+        None if kind == Resolve::Repeated => Verdict::Skip,
+        None => Verdict::Send,
+        // A direct push would have overwritten that too.
+        Some(listed) if kind == Resolve::Pushed && listed.updated_at <= state.alert.updated_at => {
+            Verdict::Send
+        }
+        Some(listed) if is_own(listed, &state.alert, end) => Verdict::Send,
+        Some(_) => Verdict::Outdated,
+    }
+}
+
+/// Returns true if the listed firing is one that tocsin has sent before this end.
+fn is_own(listed: &Listed, alert: &Alert, end: FiringEnd) -> bool {
+    let is_latest = end.valid_until < listed.ends_at + PRECISION;
+    // An event's link may differ from one push to the next.
+    let has_sender = end.is_event || Alert::sender_of(&listed.generator_url) == alert.sender();
+    has_sender && listed.ends_at <= end.valid_until && (is_latest || listed.starts_at <= end.at)
 }

@@ -16,7 +16,7 @@ use crate::config::ConfigHash;
 use crate::forward::known_targets::KnownTargets;
 use crate::forward::post::{Api, PostRequest, PostVerdict, Trust};
 use crate::forward::set::Entry;
-use crate::model::{Accepted, Refill, RemovedOutcome};
+use crate::model::{Accepted, Destination, Refill, RemovedOutcome};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
@@ -43,7 +43,7 @@ impl Manager {
             let (this, known) = (self.clone(), state.known.borrow().clone());
             state.removed_tasks.spawn(async move {
                 let outcome = match entry {
-                    Some(entry) => this.resolve(&destination.url, &entry, &known, resolves).await,
+                    Some(entry) => this.resolve(&destination, &entry, &known, resolves).await,
                     None => Some(RemovedOutcome::Gone),
                 };
                 if let Some(outcome) = outcome {
@@ -56,14 +56,14 @@ impl Manager {
     /// Returns `None` if nothing has changed.
     async fn resolve(
         &self,
-        url: &Arc<str>,
+        at: &Destination,
         entry: &Entry,
         known: &KnownTargets,
         resolves: Vec<Accepted>,
     ) -> Option<RemovedOutcome> {
-        let timeout = entry.config.timeout;
+        let (url, timeout) = (&at.url, entry.config.timeout);
         match entry.client.status(Arc::clone(url), timeout).await.map(|status| status.api) {
-            Ok(Api::V2 { started_at }) if known.refill(url, started_at) != Refill::All => {}
+            Ok(Api::V2 { started_at }) if known.refill(at, started_at) != Refill::All => {}
             _ => return Some(RemovedOutcome::Gone),
         }
         if resolves.is_empty() {

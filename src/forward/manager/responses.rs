@@ -119,7 +119,7 @@ impl Manager {
             // The stored start times tell a restart of the Alertmanager from one of tocsin.
             SendResult::Restarted(at) => {
                 state.update_known(|known| known.set_served_api(&destination.url));
-                state.known.borrow().refill(&destination.url, *at)
+                state.known.borrow().refill(destination, *at)
             }
             _ => Refill::Nothing,
         }
@@ -213,9 +213,9 @@ fn finish_backlog(
     // After a crash during the hold, it must begin again, or a resolve could arrive first.
     let Some(at) = alertmanager.restart.started_at else { return };
     if !alertmanager.gate_reason().is_some_and(GateReason::follows_restart) {
-        state.update_known(|known| known.set_refilled(&destination.url, at));
+        state.update_known(|known| known.set_refilled(destination, at));
     } else if refill.is_restart() {
-        state.update_known(|known| known.set_refilling(&destination.url, at));
+        state.update_known(|known| known.set_refilling(destination, at));
     }
 }
 

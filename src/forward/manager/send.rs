@@ -34,7 +34,7 @@ struct Payload {
 enum Content {
     Empty,
     Firing,
-    /// At least one resolve, which can close a whole incident at a process that has restarted.
+    /// At least one resolve, which can close a whole incident at a process that has restarted. Or a late firing, whose hold ends only once the same process has responded.
     Resolves,
 }
 
@@ -125,10 +125,11 @@ impl Manager {
         path: &Arc<str>,
     ) -> SendResult {
         let now = (self.0.options.clock)();
-        let has_resolve = states.iter().any(|state| state.alert.is_resolved_at(now));
+        let has_end =
+            states.iter().any(|it| matches!(it.timing, Timing::Resolve(..) | Timing::Ended(_)));
         let payload = Payload {
             body: self.body(&to.entry, states),
-            content: if has_resolve { Content::Resolves } else { Content::Firing },
+            content: if has_end { Content::Resolves } else { Content::Firing },
             valid_until: first_timeout(states),
         };
 
@@ -186,7 +187,8 @@ impl Manager {
 
         let may_have_restarted = to.is_failing
             || content == Content::Resolves
-            || to.observed.is_due(self.max_status_age());
+            || to.observed.is_due(self.max_status_age())
+            || to.observed.start_delay(|it| it.is_read_due(to.now));
         let mut response = if may_have_restarted {
             Err(PostError::NoConnection)
         } else {
@@ -306,7 +308,7 @@ pub(super) fn first_request(states: Vec<Accepted>) -> (Vec<Accepted>, Vec<AlertI
     let (mut first, mut others) = (Vec::with_capacity(states.len()), Vec::new());
     for state in states {
         // The firing alerts come first, and no resolve may overtake one of them.
-        let is_resolve = state.alert.ends_at <= state.alert.updated_at;
+        let is_resolve = matches!(state.timing, Timing::Resolve(..));
         let fits = state.path == path && goes_first(&state) == are_late;
         if fits && (others.is_empty() || !is_resolve) { &mut first } else { &mut others }
             .push(state);

@@ -17,14 +17,12 @@ use crate::forward::set::AlertmanagerSet;
 use crate::forward::store::Prepared;
 use crate::model::Destination;
 
-/// How many start times of removed Alertmanagers are remembered.
-const MAX_START_TIMES: usize = 1000;
-
 impl Manager {
-    fn sync(&self, state: &mut State, hash: ConfigHash) {
+    fn sync(&self, state: &mut State, hash: ConfigHash, entries: &[String]) {
         let none: &[TargetGroup] = &[];
-        let groups = state.targets.get(&hash.to_string()).map_or(none, Vec::as_slice);
         let Some(set) = state.sets.get_mut(&hash) else { return };
+        let groups = state.targets.get(&hash.to_string()).filter(|_| !set.entry.config.is_held);
+        let groups = groups.map_or(none, Vec::as_slice);
         let synced = set.sync(groups, &self.0.options.listeners);
         for Failure { source, error: err } in &synced.errors {
             error!(component = "notifier", source, err, "Creating discovered Alertmanagers failed");
@@ -35,7 +33,7 @@ impl Manager {
             synced.disappeared.iter().filter_map(|url| set.alertmanagers.remove(url)).collect();
         if !synced.appeared.is_empty() {
             state.update_known(|known| {
-                known.add(hash, &synced.appeared);
+                known.add(hash, &synced.appeared, entries);
                 known.prune(|url| {
                     state.has_url(url) || synced.appeared.iter().any(|it| **it == *url)
                 });
@@ -48,10 +46,8 @@ impl Manager {
         for url in synced.appeared {
             self.0.metrics.add(&url, capacity);
             let observed = Observed::new(known.expects_api(&url));
-            let started_at = state.started.get(&url).copied();
             let to = Destination { set: *hash.as_bytes(), url: Arc::clone(&url) };
-            set.alertmanagers
-                .insert(url, Alertmanager::new(to, capacity, started_at, observed, now));
+            set.alertmanagers.insert(url, Alertmanager::new(to, capacity, observed, now));
         }
         drop(known);
 
@@ -101,23 +97,17 @@ impl Manager {
 
     pub(super) fn sync_sets(&self, state: &mut State) {
         let hashes: Vec<ConfigHash> = state.sets.keys().copied().collect();
-        for hash in hashes {
-            self.sync(state, hash);
-        }
+        let entries = Vec::from_iter(hashes.iter().map(ToString::to_string));
+        hashes.into_iter().for_each(|hash| self.sync(state, hash, &entries));
+        state.update_known(|known| known.forget_replaced(&entries));
     }
 
     /// Removes an Alertmanager that is no longer discovered or configured. Its pending alerts stay
     /// in the store for a successor.
     fn retire(&self, state: &mut State, alertmanager: Alertmanager) {
-        let Alertmanager { destination, in_flight, restart, .. } = alertmanager;
+        let Alertmanager { destination, in_flight, .. } = alertmanager;
         self.remove_series(state, &destination.url);
 
-        if let Some(started_at) = restart.started_at {
-            if state.started.len() >= MAX_START_TIMES {
-                state.started.clear();
-            }
-            state.started.insert(Arc::clone(&destination.url), started_at);
-        }
         if let Some(in_flight) = in_flight {
             state.leaving.insert(in_flight.task, destination);
         }

@@ -15,8 +15,11 @@ use crate::forward::alertmanager::{Alertmanager, Batch, Step};
 use crate::forward::chain::PeerInfo;
 use crate::forward::known_targets::KnownTargets;
 use crate::forward::observed::Observed;
-use crate::forward::post::{Api, ForwardError, PostError, PostResponse, PostVerdict};
+use crate::forward::post::{
+    Api, ForwardError, PostError, PostResponse, PostVerdict, StatusResponse,
+};
 use crate::forward::set::{AlertmanagerSet, Entry};
+use crate::forward::start_delay::StartDelay;
 use crate::forward::store::Store;
 use crate::forward::unanswered::Unanswered;
 use crate::forward::view::QueueView;
@@ -30,8 +33,6 @@ pub(super) struct State {
     pub(super) sets: BTreeMap<ConfigHash, AlertmanagerSet>,
     /// Removed Alertmanagers that still have a task running, by that task.
     pub(super) leaving: HashMap<task::Id, Destination>,
-    /// Start times of removed Alertmanagers, which may reappear in another entry.
-    pub(super) started: BTreeMap<Arc<str>, Timestamp>,
     pub(super) known: watch::Sender<KnownTargets>,
     pub(super) targets: TargetSets,
     pub(super) tasks: JoinSet<TaskResult>,
@@ -42,6 +43,7 @@ pub(super) struct State {
     /// When the removed Alertmanagers are next contacted, and the tasks that do so.
     pub(super) removed_at: Option<Instant>,
     pub(super) removed_tasks: JoinSet<()>,
+    pub(super) grace_tasks: JoinSet<()>,
     /// The published values by URL, because finding a series is expensive.
     pub(super) gauges: BTreeMap<Arc<str>, Gauges>,
 }
@@ -50,6 +52,8 @@ pub(super) struct State {
 #[derive(Debug)]
 pub(super) struct Recipient {
     pub(super) contact: Contact,
+    /// When the task began.
+    pub(super) now: Timestamp,
     pub(super) entry: Arc<Entry>,
     /// The start time of its known process.
     pub(super) started_at: Option<Timestamp>,
@@ -65,9 +69,15 @@ pub(super) struct Recipient {
 }
 
 impl Recipient {
-    pub(super) fn of(alertmanager: &Alertmanager, entry: &Arc<Entry>, step: &Step) -> Self {
+    pub(super) fn of(
+        alertmanager: &Alertmanager,
+        entry: &Arc<Entry>,
+        step: &Step,
+        now: Timestamp,
+    ) -> Self {
         Self {
-            contact: alertmanager.contact(),
+            contact: alertmanager.contact(now),
+            now,
             entry: Arc::clone(entry),
             started_at: alertmanager.restart.started_at,
             serving_since: alertmanager.restart.serving_since,
@@ -93,6 +103,7 @@ impl Recipient {
                 Err(error) => return SendResult::Unreachable(error),
             };
         self.observed.record(url, &status);
+        self.check_start_delay(&status).await;
         if let Some(config) = status.config.filter(|it| self.observed.is_new_config(it)) {
             let rules = self.entry.config.alert_relabel_configs.clone();
             store.configured(self.destination(), config, rules).await;
@@ -108,6 +119,20 @@ impl Recipient {
 
         store.before_first_send(self.destination()).await;
         result
+    }
+
+    /// Only an Alertmanager has a start delay, and its status has a configuration.
+    async fn check_start_delay(&self, status: &StatusResponse) {
+        let Api::V2 { started_at } = status.api else { return };
+        let is_dispatching = || {
+            let url = Arc::clone(&self.contact.destination.url);
+            self.entry.client.is_dispatching(url, self.entry.config.timeout)
+        };
+        if self.observed.start_delay(|it| it.on_status(started_at, self.now))
+            && (status.config.is_none() || is_dispatching().await)
+        {
+            self.observed.start_delay(StartDelay::end);
+        }
     }
 
     fn log_new_process(&self, started_at: Timestamp) {

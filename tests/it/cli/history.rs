@@ -702,7 +702,7 @@ async fn an_alert_that_resolved_before_it_was_forwarded_is_explained() {
     let target = format!("127.0.0.1:{}", free_port());
     let yaml =
         format!("alerting: {{alertmanagers: [{{static_configs: [{{targets: ['{target}']}}]}}]}}");
-    let tocsin = TocsinBuilder::new(&yaml).start().await;
+    let tocsin = TocsinBuilder::new(&yaml).flag("--alertmanager.late-max-age=0s").start().await;
     let mut alert = firing("Brief");
     tocsin.push(&alert).await.expect("a response");
     alert[0]["endsAt"] = json!(ago(0));

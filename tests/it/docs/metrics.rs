@@ -18,13 +18,14 @@ const PAGE: &str = "docs/reference/metrics.md";
 const UPDATE: &str = "UPDATE_DOCS=1 cargo test --test it docs::metrics";
 const TABLE_HEADER: &str = "| Metric | Type | Labels | Help |\n|---|---|---|---|\n";
 /// A key of test files, the labels of the alerts that tocsin raises, and a late alert's annotation.
-const NOT_METRICS: [&str; 6] = [
+const NOT_METRICS: [&str; 7] = [
     "tocsin_file",
     "tocsin_host",
     "tocsin_batch",
     "tocsin_receiver",
     "tocsin_route",
     "tocsin_ended_at",
+    "tocsin_last_reported_at",
 ];
 
 /// A standalone tocsin whose receiver fails and is escalated, and whose rule engine falls silent.

@@ -22,7 +22,7 @@ async fn push(tocsin: &Tocsin, name: &str, starts_at: &str, ends_in: i64) {
 
 #[tokio::test]
 #[ignore = "needs real peers"]
-async fn it_pages_once_unless_a_silence_had_covered_it() {
+async fn it_pages_once_unless_it_was_silenced_or_withdrawn() {
     let sink = Sink::start().await;
     let config = json!({
         "route": { "receiver": "pager", "group_by": ["..."], "group_wait": "1s", "group_interval": "2s" },
@@ -43,6 +43,9 @@ async fn it_pages_once_unless_a_silence_had_covered_it() {
         push(&tocsin, "Muted", &starts_at, ends_in).await;
         tokio::time::sleep(GROUP_WAIT * 3).await;
     }
+    push(&tocsin, "Withdrawn", &ago(0), 240).await;
+    tokio::time::sleep(GROUP_WAIT * 3).await;
+    tocsin.printed(&["alert", "expire", "Withdrawn"]).await;
     let queues = tocsin.json("/api/v1/queues").await;
     assert_eq!(queues["data"]["alertmanagers"][0]["late"], json!({ "pending": 2, "delivered": 0 }));
 

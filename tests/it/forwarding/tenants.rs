@@ -75,17 +75,27 @@ async fn push_as(tocsin: &Tocsin, tenant: &str, name: &str) {
     assert_eq!(try_push(tocsin, tenant, named(name)).await, (200, String::new()));
 }
 
-/// Waits until exactly these alerts have been sent. Each is its tenant and its label values.
+/// The alerts that have been sent. Each is its tenant and its label values.
+fn sent(alertmanager: &MockServer) -> Vec<String> {
+    let mut sent = Vec::new();
+    for request in alertmanager.requests().iter().filter(|it| it.method == "POST") {
+        for alert in serde_json::from_slice::<Vec<Value>>(&request.body).expect("a list") {
+            let labels = alert["labels"].as_object().expect("labels");
+            let values = Vec::from_iter(labels.values().filter_map(Value::as_str)).join(" ");
+            sent.push(format!("{}: {values}", request.header("x-scope-orgid")));
+        }
+    }
+    sent
+}
+
+fn posts_of(alertmanager: &MockServer, alert: &str) -> usize {
+    sent(alertmanager).iter().filter(|it| *it == alert).count()
+}
+
+/// Waits until exactly these alerts have been sent.
 async fn wait_for_sent(alertmanager: &MockServer, expected: &[&str]) {
     let sent = eventually("the alerts at the Alertmanager", || async {
-        let mut sent = BTreeSet::new();
-        for request in alertmanager.requests().iter().filter(|it| it.method == "POST") {
-            for alert in serde_json::from_slice::<Vec<Value>>(&request.body).ok()? {
-                let values = alert["labels"].as_object()?.values().filter_map(Value::as_str);
-                let values = Vec::from_iter(values).join(" ");
-                sent.insert(format!("{}: {values}", request.header("x-scope-orgid")));
-            }
-        }
+        let sent = BTreeSet::from_iter(sent(alertmanager));
         expected.iter().all(|it| sent.contains(*it)).then_some(sent)
     });
     assert_eq!(Vec::from_iter(sent.await), expected);
@@ -157,6 +167,31 @@ async fn a_reload_follows_a_tenants_file() {
 
     push_as(&tocsin, "c", "Down").await;
     wait_for_sent(&alertmanager, &["c: Down"]).await;
+}
+
+#[tokio::test]
+async fn a_missing_tenant_file_fails_a_reload_and_holds_the_alerts_at_startup() {
+    let alertmanager = start_alertmanager().await;
+    let headers = ["X-Scope-OrgID: {values: [a]}", "X-Scope-OrgID: {files: [tenant]}"];
+    let mut tocsin = with_entries(&alertmanager, &headers).file("tenant", "typo").start().await;
+    push_as(&tocsin, "typo", "Down").await;
+
+    std::fs::remove_file(tocsin.directory().join("tenant")).expect("a removable file");
+    let (status, cause) = tocsin.reload().await;
+    assert!(status == 500 && cause.contains("tenant"), "{status} {cause}");
+
+    tocsin.crash_and_restart().await;
+    push_as(&tocsin, "a", "Other").await;
+    eventually("the other entry's alert", || async {
+        (posts_of(&alertmanager, "a: Other") > 0).then_some(())
+    })
+    .await;
+    let earlier = posts_of(&alertmanager, "typo: Down");
+    tocsin.set_file("tenant", "typo");
+    eventually("the held alert", || async {
+        (posts_of(&alertmanager, "typo: Down") > earlier).then_some(())
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -213,7 +213,9 @@ async fn missing_times_get_defaults_and_given_times_are_kept() {
     assert_eq!(alert("0")["endsAt"], missing);
     assert_eq!((&alert("1")["startsAt"], &alert("1")["endsAt"]), (&json!(began), &missing));
     assert_eq!(alert("2")["endsAt"], "2100-01-01T00:00:00.000Z");
-    assert_eq!((&alert("3")["startsAt"], &alert("3")["endsAt"]), (&json!(began), &json!(ended)));
+    // An event's resolve is dated back.
+    assert_eq!(alert("3")["startsAt"], began);
+    assert!((&*began..&*ended).contains(&alert("3")["endsAt"].as_str().expect("an end")));
     assert_eq!(alert("4")["labels"], json!({ "n": "4" }));
     assert_eq!(alert("4")["annotations"]["a"], "<&>");
     assert_eq!(alert("4")["generatorURL"], "http://x/graph?a=1&b=2");

@@ -134,7 +134,8 @@ async fn assert_a_firing_after_a_silenced_resolve_is_paged(send_resolved: bool) 
     assert_eq!(expired.expect("a response").status(), 200);
 
     push(&tocsin, "a", &now(), None).await;
-    expect(&sink, "oncall", &["+a", "+a"]).await;
+    let expected: &[&str] = if send_resolved { &["+a", "-a", "+a"] } else { &["+a", "+a"] };
+    expect(&sink, "oncall", expected).await;
 }
 
 #[tokio::test]

@@ -51,7 +51,7 @@ async fn undelivered_resolves_are_sent_after_a_restart() {
     let sink = Sink::start_at(address.parse().unwrap()).await;
     tocsin.start().await;
     let accepted = sink.wait_for(1).await;
-    assert_eq!(accepted[0]["endsAt"], ended);
+    assert!(accepted[0]["endsAt"].as_str().is_some_and(|end| *end < *ended), "{accepted:?}");
     tocsin.assert_balance().await;
 }
 

@@ -198,7 +198,10 @@ async fn the_binary_opens_each_release_and_delivers_what_was_pending() {
             (notifications(&receiver).len() >= expected.len()).then_some(())
         })
         .await;
-        assert!(!forwarded().contains(&"Closed".to_owned()));
+        // The restarted Alertmanager may be owed its resolve.
+        let mut closed =
+            alertmanager.accepted().into_iter().filter(|it| it["labels"]["alertname"] == "Closed");
+        assert!(closed.all(|it| it["endsAt"].as_str() < Some(&*ago(0))));
         let silences = silences(&tocsin).await;
         assert!(
             silences.ends_with(&["Silenced".to_owned(), "SilencedLater".to_owned()]),

@@ -47,6 +47,10 @@ impl EngineTask {
             path => Input::Alerts { alerts, path },
         };
         let handled = self.deps.engine.handle(now, input);
+        let withdrawn = is_alert_expire(&push.sender).then(|| {
+            let ids = handled.accepted.iter().map(|state| state.id).collect();
+            self.deps.engine.handle(now, Input::Withdrawn(ids)).record
+        });
         self.publish_changes();
         self.counters.processing_time += began.elapsed();
         self.counters.processed += handled.accepted.len() as u64;
@@ -61,7 +65,9 @@ impl EngineTask {
         // Poll now, so that a notification that is already due shares this push's fsync instead of
         // waiting for a timer and a second one.
         self.deps.engine.poll(now);
-        let records = [handled.record, self.deps.engine.record_requests()].into_iter().flatten();
+        let records = [handled.record, withdrawn.flatten(), self.deps.engine.record_requests()]
+            .into_iter()
+            .flatten();
         let position = records.map(|record| self.deps.journal.append(record)).max();
         self.deps.manager.send(&handled.accepted);
 

@@ -8,6 +8,7 @@
 
 mod direct;
 mod fault;
+mod grace;
 mod implied;
 mod lacking;
 mod observation;

@@ -166,6 +166,11 @@ impl Reader {
         }
     }
 
+    /// The next poll reads the rules.
+    pub(super) fn expire_rules(&mut self) {
+        self.read_rules_at = Instant::now();
+    }
+
     /// Returns true if the rules were read.
     async fn poll_rules(&mut self, poll: Poll, reload: Reload) -> bool {
         let are_new = poll.has_returned || reload == Reload::Happened;

@@ -13,7 +13,7 @@ use super::timeouts::{Found, Sender, TimedOut, Timeouts};
 use crate::daemon::Options;
 use crate::engine::{DirectPath, Engine};
 use crate::forward::QueueView;
-use crate::model::{AlertId, LabelSet, Timestamp};
+use crate::model::{Accepted, AlertId, LabelSet, Timestamp};
 use crate::remote::prometheus::metrics::Notifications;
 use crate::remote::prometheus::targets::Targets;
 use crate::remote::prometheus::{ReadError, Rule, RuleHealth, RuleLabels, RuleState};
@@ -98,32 +98,39 @@ impl SimulatedPolls {
         &mut self,
         rules: Option<&[(String, RuleState)]>,
         has_reloaded: bool,
-        now: Timestamp,
+        engine: &Engine,
+        (now, world_time): (Timestamp, Timestamp),
     ) -> bool {
         let observed = &mut self.observed;
+        let timed_out = Sender::of(observed).timed_out(engine, now);
+        if self.timeouts.grace.needs_read(&timed_out, observed.rules_read_at, RETRY_DELAY, now) {
+            self.read_rules_at = world_time;
+        }
+
         let are_new = has_reloaded || observed.ready.is_err() || observed.rules.is_err();
         observed.ready = rules.map(drop).ok_or_else(|| ReadError::other("connection refused"));
-        let Some(rules) = rules.filter(|_| are_new || self.read_rules_at <= now) else {
+        let Some(rules) = rules.filter(|_| are_new || self.read_rules_at <= world_time) else {
             return false;
         };
 
         observed.rules = Ok(rules.iter().map(|(name, state)| rule(name, *state)).collect());
         observed.rules_read_at = Some(now);
-        self.read_rules_at = now + if are_new { RETRY_DELAY } else { READ_PERIOD };
+        self.read_rules_at = world_time + if are_new { RETRY_DELAY } else { READ_PERIOD };
         true
     }
 
-    /// The alerts whose timeouts this poll confirms. `now` is by tocsin's clock, which may step.
+    /// The alerts whose timeouts this poll confirms, and those whose grace can end. `now` is by tocsin's clock, which may step.
     pub(crate) fn confirm_timeouts(
         &mut self,
         engine: &Engine,
         has_read_rules: bool,
         (now, world_time): (Timestamp, Timestamp),
-    ) -> Vec<AlertId> {
+    ) -> (Vec<AlertId>, Vec<Accepted>) {
         let timed_out = has_read_rules.then(|| Sender::of(&self.observed).timed_out(engine, now));
         let found = Found { left_out: TimedOut::left_out(engine, now), timed_out };
         let instant = self.started_at.1 + world_time.since(self.started_at.0);
-        self.timeouts.confirm(&found, &self.observed, false, instant)
+        let dropped = self.timeouts.dropped(&found, &self.observed, false, now);
+        (self.timeouts.confirm(&found, &self.observed, false, instant), dropped)
     }
 }
 

@@ -12,7 +12,7 @@ use super::implied::is_implied;
 use super::lacking::Lacking;
 use super::observation::{Listed, Observation, State};
 use super::proof::Rising;
-use super::reader::Reader;
+use super::reader::{RETRY_DELAY, Reader};
 use super::rule_engine_silent::Outage;
 use super::timeouts::{Found, TimedOut, Timeouts};
 use crate::config::IntakeRules;
@@ -144,6 +144,7 @@ impl PrometheusTask {
         let mut is_asked = false;
         loop {
             let began = Instant::now();
+            self.ask_for_rules(&daemon).await;
             let has_read_rules =
                 self.reader.poll(&daemon.id, &daemon.upstream.status, is_asked).await;
             self.publish_own_rules(&Arc::clone(&daemon.rules.borrow()));
@@ -246,6 +247,22 @@ impl PrometheusTask {
         }
     }
 
+    /// The rules are read as soon as they can end an alert's grace, and then once a minute.
+    async fn ask_for_rules(&mut self, daemon: &Handle) {
+        let (observed, max_age) = (&self.reader.observed, scaled(RETRY_DELAY, self.interval));
+        let timed_out = TimedOut::of(&daemon.engine, observed).await;
+        if observed.rules.is_ok()
+            && self.timeouts.grace.needs_read(
+                &timed_out,
+                observed.rules_read_at,
+                max_age,
+                clock::now(),
+            )
+        {
+            self.reader.expire_rules();
+        }
+    }
+
     async fn confirm_timeouts(&mut self, daemon: &Handle, has_read_rules: bool) {
         let observed = &self.reader.observed;
         let left_out = daemon.engine.read(|state| TimedOut::left_out(state.engine, state.now));
@@ -256,6 +273,12 @@ impl PrometheusTask {
 
         let may_be_renamed =
             observed.relabels_per_entry() || !daemon.rules.borrow().relabel.is_empty();
+        daemon.manager.end_grace(self.timeouts.dropped(
+            &found,
+            observed,
+            may_be_renamed,
+            clock::now(),
+        ));
         let ended = self.timeouts.confirm(&found, observed, may_be_renamed, Instant::now());
         if !ended.is_empty() {
             let confirmed = DeliveryInput::TimeoutsConfirmed(ended);

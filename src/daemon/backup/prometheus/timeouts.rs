@@ -1,6 +1,6 @@
 //! Confirms the timeouts of the polled Prometheus's alerts from its rules.
 //!
-//! The backup keeps the incident of a timed-out alert open until there is evidence that the alert
+//! tocsin resolves a timed-out alert only on evidence that the alert
 //! has ended. For other rule engines, pushes without the alert are that evidence. But suppose that
 //! the rule of `DiskFull` starts to fail at 03:00, while `Watchdog` is still pushed. The incident
 //! would close at 03:12, although the disk is still full.
@@ -17,11 +17,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::grace::GraceEnds;
 use super::observation::Observation;
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::engine::Audience;
 use crate::engine::{Engine, StoredAlert};
-use crate::model::{Alert, AlertId, Change, Timestamp};
+use crate::model::{Accepted, Alert, AlertId, Change, Timestamp};
 use crate::remote::prometheus::{Rule, RuleHealth, RuleState};
 
 /// For how many of its validities no rule must have been able to produce an alert.
@@ -34,6 +35,8 @@ pub(super) struct TimedOut {
     pub(super) alert: Arc<Alert>,
     /// Whether Prometheus keeps pushing without this alert, under a new name.
     has_new_sender: bool,
+    /// Set while it fires by the grace.
+    pub(super) in_grace: Option<Accepted>,
 }
 
 /// Selects the stored alerts of the polled Prometheus.
@@ -68,7 +71,11 @@ impl Sender {
 
             let alert = TimedOut::new(stored);
             let is_pushing = self.pushed_at.is_some_and(|at| now.since(at) < alert.validity());
-            all.push(TimedOut { has_new_sender: sender != present && is_pushing, ..alert });
+            all.push(TimedOut {
+                has_new_sender: sender != present && is_pushing,
+                in_grace: engine.state_in_grace(stored, now),
+                ..alert
+            });
         }
         all
     }
@@ -76,7 +83,12 @@ impl Sender {
 
 impl TimedOut {
     fn new(stored: &StoredAlert) -> Self {
-        Self { id: stored.id, alert: Arc::clone(&stored.alert), has_new_sender: false }
+        Self {
+            id: stored.id,
+            alert: Arc::clone(&stored.alert),
+            has_new_sender: false,
+            in_grace: None,
+        }
     }
 
     /// See [`Sender::timed_out`].
@@ -93,7 +105,7 @@ impl TimedOut {
         engine.left_out_by_polled(now).map(Self::new).collect()
     }
 
-    fn validity(&self) -> Duration {
+    pub(super) fn validity(&self) -> Duration {
         self.alert.ends_at.since(self.alert.updated_at)
     }
 }
@@ -103,6 +115,7 @@ impl TimedOut {
 pub(super) struct Timeouts {
     quiet: QuietTimeouts,
     left_out: LeftOutTimeouts,
+    pub(super) grace: GraceEnds,
 }
 
 /// The timed-out alerts at one poll.
@@ -134,6 +147,27 @@ impl Timeouts {
             (Some(_), None) => {}
         }
         ended
+    }
+
+    /// Takes the same poll, and returns the alerts whose grace can end.
+    pub(super) fn dropped(
+        &mut self,
+        found: &Found,
+        observed: &Observation,
+        may_be_renamed: bool,
+        now: Timestamp,
+    ) -> Vec<Accepted> {
+        let is_ready = observed.ready.is_ok() && !observed.stores_no_samples();
+        self.grace.note_poll(is_ready, now);
+
+        let active = found
+            .timed_out
+            .as_ref()
+            .and_then(|_| active_names(observed.rules.as_deref().ok()?, may_be_renamed));
+        match (&found.timed_out, active, observed.rules_read_at) {
+            (Some(all), Some(active), Some(read_at)) => self.grace.dropped(all, &active, read_at),
+            _ => Vec::new(),
+        }
     }
 }
 
@@ -257,7 +291,7 @@ mod tests {
             generator_url: "".into(),
             timeout: false,
         });
-        [TimedOut { id: AlertId(1), alert, has_new_sender }]
+        [TimedOut { id: AlertId(1), alert, has_new_sender, in_grace: None }]
     }
 
     /// `reads` has a character for each read, 5m apart: the rule of the alert `A` is inactive (`.`),

@@ -10,6 +10,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::overdue::EntryHash;
+use crate::engine::forwarding::ledger::Ledger;
 use crate::model::{Destination, Timestamp};
 
 /// In the order of the ledger's destinations, by which they are indexed.
@@ -67,14 +68,10 @@ impl Alertmanagers {
     }
 
     /// Follows the ledger's destinations. Those of a new entry are up until `down_at`.
-    pub(super) fn set_destinations<'a>(
-        &mut self,
-        destinations: impl Iterator<Item = &'a Destination>,
-        down_at: Timestamp,
-    ) {
+    pub(super) fn set_destinations(&mut self, ledger: &Ledger, down_at: Timestamp) {
         let old = std::mem::take(self);
-        for destination in destinations {
-            let (health, is_tried) = match old.find(destination) {
+        for destination in ledger.destinations().iter().map(|state| &state.destination) {
+            let (health, is_tried) = match old.find(destination, ledger) {
                 Some(same) => (same.health, same.is_tried),
                 // A new Alertmanager continues the timer of its entry, so that pods that are
                 // replaced again and again do not keep the entry up.
@@ -84,14 +81,12 @@ impl Alertmanagers {
         }
     }
 
-    /// The Alertmanager with this URL, preferably in the same entry. An edit gives an entry a new
-    /// hash. An empty URL is the placeholder of an entry that has discovered none.
-    fn find(&self, destination: &Destination) -> Option<&Alertmanager> {
-        if destination.url.is_empty() {
-            return None;
-        }
-        let same_url = self.0.iter().filter(|one| one.destination.url == destination.url);
-        same_url.min_by_key(|one| one.destination.set != destination.set)
+    /// The Alertmanager itself, or else one that it has replaced. An empty URL is the placeholder of an
+    /// entry that has discovered none.
+    fn find(&self, destination: &Destination, ledger: &Ledger) -> Option<&Alertmanager> {
+        let mut all = std::iter::once(destination).chain(ledger.predecessors(destination));
+        let known = all.find_map(|it| self.0.iter().find(|one| one.destination == *it));
+        known.filter(|_| !destination.url.is_empty())
     }
 
     fn best_of(&self, entry: EntryHash) -> Option<Health> {

@@ -1,7 +1,7 @@
 //! Decides whether an alert that timed out has really ended.
 //!
 //! Alertmanager resolves an alert when its `endsAt` passes. But the rule engine may only be down,
-//! or may have restarted and be waiting for the rule's `for`. The backup or a local route
+//! or may have restarted and be waiting for the rule's `for`. A resolve from tocsin
 //! would then close an incident whose problem persists.
 //!
 //! So a timeout must be *confirmed*: the same rule engine has to keep pushing other alerts, without
@@ -83,7 +83,7 @@ impl Sender {
 
 impl Timeouts {
     /// The stored events end at their `endsAt`, because no sender has shown yet that it resends.
-    pub(super) fn new(alerts: &Alerts) -> Self {
+    pub(in crate::engine) fn new(alerts: &Alerts) -> Self {
         let events = alerts.iter().filter(|it| it.is_event() && name(&it.alert).is_some());
         Self { confirmed: events.map(|stored| stored.id).collect(), ..Self::default() }
     }
@@ -95,6 +95,10 @@ impl Timeouts {
             && name(alert).is_some()
             && now < alert.ends_at + MAX_SILENT_DURATION
             && !self.confirmed.contains(&id)
+    }
+
+    pub(in crate::engine) fn is_confirmed(&self, id: AlertId) -> bool {
+        self.confirmed.contains(&id)
     }
 
     /// Returns true if its rule engine has pushed without the alert for long enough.

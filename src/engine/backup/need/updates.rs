@@ -5,13 +5,10 @@
 //! affect. A push affects one alert. An Alertmanager that goes down at 03:02 affects them all, and
 //! they must reach the backup then, not at their next push.
 
-use std::sync::Arc;
-
 use super::decision::Decider;
 use super::overdue::{NewOverdue, OverdueChanges};
 use super::state::BackupNeeds;
 use super::stored_evidence::StoredEvidence;
-use super::timeouts::Timeouts;
 use crate::engine::engine::Engine;
 use crate::engine::store::alerts::{AlertSlot, Origin, PutResult};
 use crate::engine::store::direct_path::DirectPath;
@@ -33,8 +30,7 @@ impl Engine {
         };
 
         let needs = self.delivery.needs.get_or_insert_with(|| BackupNeeds::new(now));
-        let destinations = self.ledger.destinations().iter().map(|state| &state.destination);
-        needs.alertmanagers.set_destinations(destinations, now + policy.after);
+        needs.alertmanagers.set_destinations(&self.ledger, now + policy.after);
         if !policy.confirms {
             // Nothing would keep it up to date.
             needs.evidence = StoredEvidence::default();
@@ -42,15 +38,6 @@ impl Engine {
 
         self.compile_copied_rules();
         self.decide_all(now);
-    }
-
-    /// Starts or stops confirming timeouts after the plan has changed.
-    pub(in crate::engine::backup) fn configure_timeouts(&mut self) {
-        if self.delivery.plan.as_ref().is_some_and(|plan| plan.holds_timeouts()) {
-            self.delivery.timeouts.get_or_insert_with(|| Timeouts::new(&self.alerts));
-        } else {
-            self.delivery.timeouts = None;
-        }
     }
 
     /// Finds the firing `PagesMissed` alerts in the store, because a snapshot does not list them.
@@ -63,9 +50,9 @@ impl Engine {
         }
     }
 
-    /// Records what the backup or the local routes need to know when the alert times out.
+    /// Records what decides whether the alert has ended when it times out.
     pub(in crate::engine::backup) fn watch_timeout(&mut self, now: Timestamp, put: &PutResult) {
-        let Some(timeouts) = &mut self.delivery.timeouts else { return };
+        let timeouts = &mut self.delivery.timeouts;
         let Some(stored) = self.alerts.at(put.slot) else { return };
 
         timeouts.record_push(now, stored, put.change, &self.alerts, &self.delivery.direct);

@@ -44,6 +44,11 @@ pub(in crate::engine::dispatch) fn is_held(
 }
 
 impl LocalDelivery {
+    /// `None` unless the plan holds the alerts that have timed out.
+    pub(in crate::engine) fn held_timeouts(&self) -> Option<&Timeouts> {
+        self.plan.as_ref().is_some_and(|plan| plan.holds_timeouts()).then_some(&self.timeouts)
+    }
+
     /// Returns true if the member is firing, or is held.
     pub(in crate::engine::dispatch) fn keeps_open(
         &self,
@@ -53,13 +58,13 @@ impl LocalDelivery {
     ) -> bool {
         self.grace.is_firing(&member.alert, at)
             || self.plan.as_ref().is_some_and(|plan| {
-                is_held(plan, group, member, self.timeouts.as_ref(), &self.nflog, at)
+                is_held(plan, group, member, self.held_timeouts(), &self.nflog, at)
             })
     }
 
     /// The held alerts, once for each of their groups.
     pub(in crate::engine) fn held_alerts(&self, now: Timestamp) -> Vec<Arc<Alert>> {
-        let groups = self.timeouts.iter().flat_map(|_| self.dispatcher.groups());
+        let groups = self.held_timeouts().into_iter().flat_map(|_| self.dispatcher.groups());
         let held = groups.flat_map(|group| {
             group.members.iter().filter(move |member| {
                 !self.grace.is_firing(&member.alert, now) && self.keeps_open(group, member, now)
@@ -74,7 +79,8 @@ impl LocalDelivery {
         slot: GroupSlot,
         batch: &mut FlushBatch,
     ) {
-        let Some(group) = self.dispatcher.group(slot).filter(|_| self.timeouts.is_some()) else {
+        let Some(group) = self.dispatcher.group(slot).filter(|_| self.held_timeouts().is_some())
+        else {
             return;
         };
         for alert in batch.alerts.iter_mut().filter(|alert| alert.resolved) {

@@ -1,12 +1,17 @@
 //! Finds the firing alerts for which an Alertmanager's [gate](super::gate) is shut.
 
+use std::collections::HashMap;
+
 use super::Ledger;
-use super::gate::{FLUSH_MARGIN, Passage};
+use super::gate::{AwaitedGroup, FLUSH_MARGIN};
+use super::passage::Passage;
 use super::recipient::Recipient;
+use crate::engine::backup::need::timeouts::Timeouts;
+use crate::engine::forwarding::routing::GroupKey;
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Change, ChangeOutcome, Contact, Destination, GateReason, Timestamp};
+use crate::model::{ChangeOutcome, Contact, Destination, GateReason, Timestamp};
 
 impl Ledger {
     /// The gate for a request with these alerts, sorted by slot. Without any, the order of the backlog
@@ -24,8 +29,7 @@ impl Ledger {
 
         // Until the Alertmanager accepts a request, the next one may be the first to arrive.
         let may_lack_firing = || to.is_away && alerts.slots().any(|it| is_due_firing(&it));
-        let shut = (state.gate.awaits(now))
-            .or_else(|| may_lack_firing().then_some(GateReason::Return))
+        let shut = (may_lack_firing().then_some(GateReason::Return))
             .or_else(|| to.is_unidentified.then_some(GateReason::UnknownProcess));
 
         let earliest_firing = request.filter(|_| shut.is_none()).and_then(|request| {
@@ -33,7 +37,7 @@ impl Ledger {
             let others = others.filter_map(|slot| Some((slot, alerts.at(slot)?)));
             others.filter(is_due_firing).map(|(_, stored)| stored.changed).min()
         });
-        Passage { gate: &state.gate, now, shut, earliest_firing }
+        Passage { ledger: self, index, now, shut, earliest_firing }
     }
 
     fn lacks_firing(
@@ -43,7 +47,8 @@ impl Ledger {
         to: &Contact,
         (slot, stored): (AlertSlot, &StoredAlert),
     ) -> bool {
-        stored.phase == Change::Firing && self.is_due(index, to.healthy_since, slot, stored, now)
+        !self.destinations[index].sends_resolve(slot, stored)
+            && self.is_due(index, to.healthy_since, slot, stored, now)
     }
 
     /// An Alertmanager has returned. Resolves wait until it has the due firing alerts.
@@ -71,7 +76,7 @@ impl Ledger {
         &mut self,
         now: Timestamp,
         destination: &Destination,
-        started_at: Timestamp,
+        (started_at, own_startup): (Timestamp, Timestamp),
         alerts: &Alerts,
     ) {
         let Some(index) = self.index_of(destination) else { return };
@@ -85,43 +90,69 @@ impl Ledger {
         let last_push = stale.map(|stored| stored.newest).max().unwrap_or_default();
 
         // The Alertmanager's clock may be ahead.
-        state.gate.on_new_process(started_at.min(now), last_push);
+        state.gate.on_new_process(started_at.min(now), last_push, own_startup);
     }
 
-    /// Ends the holds that have nothing left to wait for. A direct alert is awaited even after its
-    /// timeout, because a restarted Prometheus sends nothing for the rule's `for`.
+    /// Ends the holds that have nothing left to wait for. An alert that its rule engine resends is awaited
+    /// even after its timeout, because a restarted Prometheus sends nothing for the rule's `for`.
     pub(super) fn open_gate(
         &mut self,
         now: Timestamp,
         index: usize,
         to: Recipient<'_>,
-        grace: RestartGrace,
+        (grace, timeouts): (RestartGrace, &Timeouts),
         alerts: &Alerts,
     ) {
+        if self.destinations[index].gate.reasons(now).next().is_none() {
+            return self.destinations[index].gate.open(now, false, false);
+        }
+
+        let mut gate = std::mem::take(&mut self.destinations[index].gate);
         let state = &self.destinations[index];
-        let is_awaited = |(slot, stored): (AlertSlot, &StoredAlert)| {
-            if !state.progress(slot).is_awaited() {
-                return false;
-            }
-            let alert = &stored.alert;
-            let may_be_resent = !stored.is_event()
-                && grace.is_restored(alert, now + FLUSH_MARGIN)
-                && grace.is_firing(stored, now);
-            let is_valid = stored.fires(Audience::Alertmanagers, now) && !alert.timeout;
-            may_be_resent
-                || is_valid
-                || to.is_direct_firing(stored)
-                || self.is_due(index, to.contact.healthy_since, slot, stored, now)
+        let is_awaited = |slot: AlertSlot| {
+            let stored = alerts.at(slot).filter(|_| state.progress(slot).is_awaited());
+            stored.is_some_and(|stored| {
+                let is_restored = grace.is_restored(&stored.alert, now + FLUSH_MARGIN)
+                    && grace.is_firing(stored, now);
+                let may_be_resent = (is_restored && !stored.is_event()) || to.awaits_push(stored);
+                (may_be_resent && !timeouts.is_confirmed(stored.id))
+                    || stored.fires(Audience::Alertmanagers, now)
+                    || self.lacks_firing(now, index, to.contact, (slot, stored))
+            })
         };
-        let is_waiting = |(slot, stored): (AlertSlot, &StoredAlert)| {
-            stored.phase == Change::Resolved
-                && state.gate.is_stale(stored)
-                && state.progress(slot).has_something_to_send()
+        let resolves = || {
+            alerts.slots().filter(|(slot, stored)| {
+                state.sends_resolve(*slot, stored) && self.is_due(index, now, *slot, stored, now)
+            })
         };
 
-        let has_awaited = state.gate.awaits(now).is_some() && alerts.slots().any(is_awaited);
+        let has_awaited =
+            gate.awaits(now).is_some() && alerts.slots().any(|(slot, _)| is_awaited(slot));
+        if has_awaited && gate.groups.is_none() && resolves().next().is_some() {
+            gate.groups = self.awaited_groups(index, alerts);
+        }
+        gate.update_groups(now, is_awaited);
         let has_stale =
-            state.gate.has(GateReason::OtherSenders, now) && alerts.slots().any(is_waiting);
-        self.destinations[index].gate.open(now, has_awaited, has_stale);
+            gate.has(GateReason::OtherSenders, now) && resolves().any(|(_, it)| gate.is_stale(it));
+        gate.open(now, has_awaited, has_stale);
+        self.destinations[index].gate = gate;
+    }
+
+    /// `None` if the routes are unknown.
+    fn awaited_groups(
+        &self,
+        index: usize,
+        alerts: &Alerts,
+    ) -> Option<HashMap<GroupKey, AwaitedGroup>> {
+        let state = &self.destinations[index];
+        let routing = Some(self.routing(state.destination.set)).filter(|it| it.plan.is_some())?;
+        let mut groups = HashMap::<_, Vec<_>>::new();
+        for (slot, stored) in alerts.slots().filter(|(slot, _)| state.progress(*slot).is_awaited())
+        {
+            routing
+                .groups(&stored.alert.labels)
+                .for_each(|key| groups.entry(key).or_default().push(slot));
+        }
+        Some(groups.into_iter().map(|(key, slots)| (key, AwaitedGroup::Lacks(slots))).collect())
     }
 }

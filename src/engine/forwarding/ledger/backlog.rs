@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use super::Ledger;
-use super::exposure::Exposure;
 use super::gate::{CHECK_INTERVAL, GROUPING_DELAY};
-use super::late::Late;
 use super::recipient::Recipient;
 use super::state::MAX_QUEUE_TIME;
+use crate::engine::backup::need::timeouts::Timeouts;
+use crate::engine::forwarding::late::sending::Late;
+use crate::engine::forwarding::late::state::Exposure;
 use crate::engine::forwarding::routing::MAX_HOLD;
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ends::Audience;
@@ -40,17 +41,15 @@ impl Ledger {
         now: Timestamp,
     ) -> bool {
         let state = &self.destinations[index];
-        if !state.progress(slot).has_something_to_send() {
-            return false;
+        let (progress, alert) = (state.progress(slot), &stored.alert);
+        if progress.is_resolve_due() || !progress.has_something_to_send() {
+            return progress.is_resolve_due();
         }
-
-        let alert = &stored.alert;
         if stored.phase == Change::Resolved {
             return true;
         }
 
-        // A timeout is never sent. The Alertmanager either has the same `endsAt` or does not know
-        // the alert. The timeout of a kept event starts only at the Alertmanager.
+        // `late` decides what follows a timeout. That of a kept event starts only at the Alertmanager.
         if !stored.fires(Audience::Alertmanagers, now)
             || (alert.timeout && stored.end(Audience::Sender) <= now)
         {
@@ -59,23 +58,23 @@ impl Ledger {
 
         // An Alertmanager gives an alert without `endsAt` a full `resolve_timeout` from receipt. A
         // late retry would extend it, so it is skipped if another Alertmanager of the entry has the
-        // alert.
-        let would_extend = alert.timeout && alert.updated_at < works_since;
+        // alert. One that has an earlier push would time out first, and close the incident.
+        let has_earlier = progress.has_accepted_firing() && !progress.is_lost();
+        let would_extend = alert.timeout && alert.updated_at < works_since && !has_earlier;
         !(would_extend && self.has_newest(state.destination.set, slot))
     }
 
-    /// Makes the events due again that a failed request would undo, if it were applied late. `sent` has
-    /// the changes that such requests carried. A rule engine resends its alerts itself.
+    /// Makes the firing events due again that a failed request may have `resolved`, if it was applied
+    /// late. A rule engine resends its alerts itself.
     pub(in crate::engine) fn repeat(
         &mut self,
         destination: &Destination,
-        sent: &[(AlertId, Change)],
+        resolved: &[AlertId],
         alerts: &Alerts,
     ) {
         let Some(index) = self.index_of(destination) else { return };
-        for (id, change) in sent {
-            let Some(slot) = alerts.slot_of_id(*id) else { continue };
-            if alerts.at(slot).is_some_and(|stored| stored.is_event() && stored.phase != *change) {
+        for slot in resolved.iter().filter_map(|id| alerts.slot_of_id(*id)) {
+            if alerts.at(slot).is_some_and(|it| it.is_event() && it.phase == Change::Firing) {
                 self.destinations[index].progress_mut(slot).mark_unsent();
             }
         }
@@ -107,12 +106,12 @@ impl Ledger {
         now: Timestamp,
         to: Recipient<'_>,
         fetch: &Fetch,
-        grace: RestartGrace,
+        (grace, timeouts): (RestartGrace, &Timeouts),
         alerts: &Alerts,
     ) -> PendingAlerts {
         let Contact { destination, healthy_since, .. } = to.contact;
         let Some(index) = self.index_of(destination) else { return PendingAlerts::default() };
-        self.open_gate(now, index, to, grace, alerts);
+        self.open_gate(now, index, to, (grace, timeouts), alerts);
 
         let passage = self.passage(now, index, to.contact, None, alerts);
         let (mut due, mut held) = (Vec::new(), None);
@@ -126,7 +125,7 @@ impl Ledger {
             if !self.is_due(index, *healthy_since, slot, stored, now) {
                 continue;
             }
-            match passage.holds(stored) {
+            match passage.holds(slot, stored) {
                 Some(reason) => held = Some(reason),
                 None => due.push((self.rank(now, index, fetch, slot, stored), stored.id)),
             }
@@ -182,37 +181,44 @@ impl Ledger {
             let late = self.late(now, index, to, slot, stored);
             has_late |= late.is_some();
             match late {
-                Some(Late::Due(until)) => ended.extend(self.late_state(index, slot, stored, until)),
+                Some(Late::Due(until)) => {
+                    ended.extend(self.late_state(now, index, (slot, stored), until))
+                }
                 None if self.is_due(index, works_since, slot, stored, now) => {
                     due.push((slot, stored))
                 }
                 Some(Late::Waits) | None => {}
             }
         }
-        due.sort_unstable_by_key(|(slot, it)| (it.phase == Change::Resolved, it.changed, *slot));
+        let state = &self.destinations[index];
+        due.sort_unstable_by_key(|(slot, it)| (state.sends_resolve(*slot, it), it.changed, *slot));
         due.dedup_by_key(|(slot, _)| *slot);
         let held = self.hold_resolves(now, index, to, &mut due, alerts);
 
-        let resolves_from = due.partition_point(|(_, stored)| stored.phase == Change::Firing);
-        let mut states = Vec::with_capacity(due.len() + ended.len());
+        let resolves =
+            due.split_off(due.partition_point(|(slot, it)| !state.sends_resolve(*slot, it)));
+        let mut states = Vec::with_capacity(due.len() + ended.len() + resolves.len());
         for (slot, stored) in due {
             let is_late = stored.is_event() && self.is_late(index, works_since, slot, stored, now);
             // An event that is not on time may end before it is notified, which no push announces.
             has_late |= stored.fixed_end().is_some()
-                && self.destinations[index].owed(slot).is_some_and(|(unseen, fired_at)| {
-                    unseen.exposure == Exposure::Unsent
-                        && !self.destinations[index].is_prompt(now, fired_at, MAX_HOLD)
+                && state.unseen.get(&slot).is_some_and(|it| {
+                    it.exposure == Exposure::Unsent && !state.is_prompt(now, it.fired_at, MAX_HOLD)
                 });
             states.push(Accepted {
                 id: stored.id,
                 sequence: stored.newest,
                 alert: forwarded(stored, is_late),
                 timing: if is_late { Timing::LateEvent } else { Timing::AsPushed },
-                change: self.destinations[index].is_pending(slot).then_some(stored.phase),
+                change: state.is_pending(slot).then_some(Change::Firing),
                 path: stored.path.clone(),
             });
         }
-        states.splice(resolves_from..resolves_from, ended);
+        states.extend(ended);
+        states.extend(resolves.into_iter().map(|(slot, stored)| Accepted {
+            change: state.is_pending(slot).then_some(stored.phase),
+            ..self.resolve_state(stored, state.resolve_kind(slot, stored), to.is_tocsin)
+        }));
 
         let late = has_late.then(|| Held::for_late_firing(CHECK_INTERVAL));
         DueStates { states, held: Held::both(held, late) }
@@ -227,15 +233,15 @@ impl Ledger {
         due: &mut Vec<(AlertSlot, &StoredAlert)>,
         alerts: &Alerts,
     ) -> Option<Held> {
-        if due.iter().all(|(_, stored)| stored.phase == Change::Firing) {
+        if !due.iter().any(|(slot, stored)| self.destinations[index].sends_resolve(*slot, stored)) {
             return None;
         }
 
         let mut slots = Vec::from_iter(due.iter().map(|(slot, _)| *slot));
         slots.sort_unstable();
         let passage = self.passage(now, index, to, Some(&slots), alerts);
-        let reason = due.iter().filter_map(|(_, stored)| passage.holds(stored)).min()?;
-        due.retain(|(_, stored)| passage.holds(stored).is_none());
+        let reason = due.iter().filter_map(|(slot, stored)| passage.holds(*slot, stored)).min()?;
+        due.retain(|(slot, stored)| passage.holds(*slot, stored).is_none());
         passage.report(Some(reason), CHECK_INTERVAL)
     }
 }

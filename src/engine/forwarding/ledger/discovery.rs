@@ -1,23 +1,16 @@
 //! Carries pending changes over when the set of Alertmanagers changes.
+//!
+//! A queue is a [`Destination`], and an edit gives its entry a new hash. Tenants share a URL, so the
+//! predecessor of an edited entry may be any of several. It then gets what was pending at any of them,
+//! and its relabeling drops the other tenants' alerts.
 
 use super::Ledger;
-use super::exposure::{Exposure, Unseen};
 use super::lost_events::Loss;
-use super::state::DestinationState;
+use super::state::{DestinationState, Kept};
+use crate::engine::forwarding::late::state::{Exposure, Unseen};
 use crate::engine::store::alerts::{Alerts, Origin};
 use crate::engine::store::ends::Audience;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Expiry, Timestamp};
-
-/// Why a new destination inherits the state of a removed one.
-#[derive(Clone, Copy)]
-enum Succession {
-    /// The entry has changed.
-    SameUrl,
-    /// The Alertmanager has moved.
-    SameEntry,
-    /// Both have changed, and the new entry has no state yet.
-    NewEntry,
-}
 
 /// Returns true if an Alertmanager of a removed entry may reappear under one that has yet to discover
 /// any, as right after startup.
@@ -53,13 +46,22 @@ impl Ledger {
         let added = missing.clone();
 
         // A successor takes over the pending changes, which would otherwise be lost.
-        missing.retain(|new| !self.inherit(new, Succession::SameUrl, &mut gone, active));
+        let pairs = same_urls(&gone, &missing, active);
+        self.inherit(&pairs, &mut gone, &mut missing);
+        if !pairs.is_empty() {
+            self.successors = pairs;
+        }
         for state in gone.iter().filter(|state| !may_return(&state.destination, active)) {
             self.note_removed(state, alerts);
         }
-        for succession in [Succession::SameEntry, Succession::NewEntry] {
-            missing.retain(|new| !self.inherit(new, succession, &mut gone, active));
+        for new in missing.clone() {
+            // The Alertmanager has moved.
+            let old = gone.iter().find(|old| old.destination.set == new.set);
+            let pair = old.map(|old| (old.destination.clone(), new.clone()));
+            self.inherit(pair.as_slice(), &mut gone, &mut missing);
         }
+        let pairs = self.new_entries(&gone, &missing, active);
+        self.inherit(&pairs, &mut gone, &mut missing);
 
         let (waiting, gone): (Vec<_>, Vec<_>) =
             gone.into_iter().partition(|state| may_return(&state.destination, active));
@@ -73,53 +75,78 @@ impl Ledger {
                 ..state.clone()
             }));
         }
-        for new in added {
-            self.relist(now, new, active, alerts);
-        }
+        added.iter().for_each(|new| self.relist(now, new, active, alerts));
+        self.removed.retain(|old| !added.iter().any(|new| old.is_listed_as(new, active)));
 
-        for state in gone {
-            self.renew_events(state.destination.set);
-            for (slot, stored) in alerts.slots() {
-                if state.progress(slot).is_pending(Change::Firing) && !self.is_pending(slot) {
-                    self.note_if_lost(now, state.destination.set, slot, stored, Loss::Undelivered);
-                }
-            }
-
-            let remains = self.of_entry(state.destination.set).next().is_some();
-            let outcome = if remains {
-                ChangeOutcome::Superseded
-            } else {
-                ChangeOutcome::Expired(Expiry::DestinationGone)
-            };
-            self.gone.add(&state.into_balance(outcome));
-        }
-
+        gone.into_iter().for_each(|state| self.retire(now, state, alerts));
         self.sort();
         changed
     }
 
-    /// Gives `new` the state of a removed destination. Returns false if it succeeds none.
+    /// Ends what is pending for a destination without a successor.
+    fn retire(&mut self, now: Timestamp, state: DestinationState, alerts: &Alerts) {
+        self.renew_events(state.destination.set);
+        for (slot, stored) in alerts.slots() {
+            if state.progress(slot).is_pending(Change::Firing) && !self.is_pending(slot) {
+                self.note_if_lost(now, state.destination.set, slot, stored, Loss::Undelivered);
+            }
+        }
+
+        let remains = self.of_entry(state.destination.set).next().is_some();
+        let outcome = if remains {
+            ChangeOutcome::Superseded
+        } else {
+            ChangeOutcome::Expired(Expiry::DestinationGone)
+        };
+        self.gone.add(&state.into_balance(outcome));
+    }
+
+    /// Pairs the entries that have no state with those that are gone, by one Alertmanager of each.
+    fn new_entries(
+        &self,
+        gone: &[DestinationState],
+        missing: &[&Destination],
+        active: &[Destination],
+    ) -> Vec<Pair> {
+        let mut old = Vec::from_iter(
+            gone.iter().map(|it| &it.destination).filter(|it| !may_return(it, active)),
+        );
+        let mut new =
+            Vec::from_iter(missing.iter().filter(|it| self.of_entry(it.set).next().is_none()));
+        old.dedup_by_key(|it| it.set);
+        new.dedup_by_key(|it| it.set);
+        new.iter()
+            .flat_map(|&&new| old.iter().map(move |&old| (old.clone(), new.clone())))
+            .collect()
+    }
+
+    /// Gives each successor the state of its predecessors, and takes them all out of the two lists.
     fn inherit(
         &mut self,
-        new: &Destination,
-        succession: Succession,
+        pairs: &[Pair],
         gone: &mut Vec<DestinationState>,
-        active: &[Destination],
-    ) -> bool {
-        let is_predecessor = |old: &Destination| match succession {
-            Succession::SameUrl => old.url == new.url && !new.url.is_empty(),
-            Succession::SameEntry => old.set == new.set,
-            Succession::NewEntry => {
-                !may_return(old, active) && self.of_entry(new.set).next().is_none()
-            }
-        };
-        let Some(index) = gone.iter().position(|state| is_predecessor(&state.destination)) else {
-            return false;
-        };
-
-        let destination = new.clone();
-        self.destinations.push(DestinationState { destination, ..gone.swap_remove(index) });
-        true
+        missing: &mut Vec<&Destination>,
+    ) {
+        let is_old =
+            |state: &mut DestinationState| pairs.iter().any(|it| it.0 == state.destination);
+        let mut old = Vec::from_iter(gone.extract_if(.., is_old));
+        for new in missing.extract_if(.., |new| pairs.iter().any(|it| it.1 == **new)) {
+            let precedes = |state: &DestinationState| {
+                pairs.contains(&(state.destination.clone(), new.clone()))
+            };
+            let is_sole = |state: &DestinationState| {
+                pairs.iter().filter(|it| it.0 == state.destination || it.1 == *new).count() == 1
+            };
+            let state = match old.iter().position(|state| precedes(state) && is_sole(state)) {
+                Some(index) => {
+                    DestinationState { destination: new.clone(), ..old.swap_remove(index) }
+                }
+                None => merged(new, old.iter().filter(|state| precedes(state))),
+            };
+            self.destinations.push(state);
+        }
+        old.into_iter()
+            .for_each(|state| self.gone.add(&state.into_balance(ChangeOutcome::Superseded)));
     }
 
     /// The first Alertmanager of an entry needs the firing alerts. A later one needs the changes
@@ -144,20 +171,74 @@ impl Ledger {
                 }
             }
 
-            let unseen = if is_first {
-                let is_kept = state.is_pending(slot) && stored.is_open_ended();
-                is_kept.then_some(Unseen::kept(Exposure::Unsent))
-            } else {
+            if is_first && state.is_pending(slot) && stored.is_open_ended() {
+                state.kept.insert(slot, Kept::Unsent);
+            }
+            for peer in self.of_entry(new.set) {
+                if peer.keeps(slot) {
+                    state.kept.insert(slot, Kept::Unsent);
+                }
                 // A late firing is sent only where its resolve follows.
-                let unseen = self.of_entry(new.set).find_map(|it| it.unseen.get(&slot).copied());
-                unseen.filter(|_| stored.phase == Change::Firing || state.is_pending(slot))
-            };
-            if let Some(unseen) = unseen {
-                state
-                    .unseen
-                    .insert(slot, Unseen { exposure: Exposure::Unsent, hold: None, ..unseen });
+                let unseen = peer.unseen.get(&slot);
+                if let Some(unseen) =
+                    unseen.filter(|_| stored.phase == Change::Firing || state.is_pending(slot))
+                {
+                    state.unseen.insert(slot, Unseen { exposure: Exposure::Unsent, ..*unseen });
+                }
+                // It may get the peer's log, and outlive that peer.
+                if peer.progress(slot).is_open() {
+                    state.progress_mut(slot).open();
+                    state.progress_mut(slot).lose();
+                }
             }
         }
         state
     }
+}
+
+/// A destination that is gone, and one that may have replaced it.
+type Pair = (Destination, Destination);
+
+/// Pairs the Alertmanagers whose entries have changed. A new entry that has discovered none yet may be
+/// the successor too.
+fn same_urls(
+    gone: &[DestinationState],
+    missing: &[&Destination],
+    active: &[Destination],
+) -> Vec<Pair> {
+    let mut pairs = Vec::new();
+    for old in gone.iter().map(|state| &state.destination) {
+        let succeeds = |new: &Destination| new.succeeds(old, active.iter().map(|it| it.set));
+        if missing.iter().any(|new| succeeds(new)) {
+            let successors = missing.iter().filter(|new| succeeds(new) || new.url.is_empty());
+            pairs.extend(successors.map(|&new| (old.clone(), new.clone())));
+        }
+    }
+    pairs
+}
+
+/// A state that is owed all that any of the `predecessors` was.
+fn merged<'a>(
+    new: &Destination,
+    predecessors: impl Iterator<Item = &'a DestinationState>,
+) -> DestinationState {
+    let mut state = DestinationState::new(new.clone(), Balance::default());
+    for old in predecessors {
+        for (slot, progress) in (0..).zip(&old.progress) {
+            *state.progress_mut(slot) = state.progress(slot).merged(*progress);
+        }
+        for (slot, unseen) in &old.unseen {
+            if unseen.exposure == Exposure::Unsent || !state.unseen.contains_key(slot) {
+                state.unseen.insert(*slot, *unseen);
+            }
+        }
+        for (slot, kept) in &old.kept {
+            if *kept == Kept::Unsent || !state.keeps(*slot) {
+                state.kept.insert(*slot, *kept);
+            }
+        }
+        state.late_at = state.late_at.max(old.late_at);
+    }
+    state.recount();
+    state
 }

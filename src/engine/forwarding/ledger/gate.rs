@@ -5,33 +5,35 @@
 //!
 //! | [`GateReason`] | Holds | Until | At most |
 //! |---|---|---|---|
-//! | `Restart` | All resolves | It has accepted or rejected the alerts that it has lost | 15m |
-//! | `OtherSenders` | Events' resolves from before the restart | Those senders have resent | 2m30s |
-//! | `Return` | All resolves | Likewise, for the alerts that it has missed | 25s after the return |
+//! | `Restart` | The resolves that share a group with an alert that it has lost | It has accepted or rejected those | 15m |
+//! | `OtherSenders` | Events' resolves from before the restart, and restored ones unless tocsin is the only path | Those senders have resent | 2m30s |
+//! | `Return` | Like `Restart`, for the alerts that it has missed | Likewise | 25s after the return |
 //! | `UnknownProcess` | All resolves | Its status is read | 25s: see `src/forward/identity.rs` |
 //! | `Backlog` | Resolves that are later than a pending firing | That one is sent | 25s after the resolve |
 //! | `LateFiring` | The resolve of a late firing | It has had the firing for a flush: see `late` | |
+//!
+//! Without Alertmanager's routes, all alerts may share a group. Once a peer has accepted a resolve, a
+//! replica that has the firing waits for at most 2m30s, because it reopens the incident at every flush.
 //!
 //! Without tocsin, an event's earlier resolve would never have reached a restarted Alertmanager, so it
 //! waits for the senders that bypass tocsin. A later one does not: holding it would hide the job's
 //! next failure, or prolong an inhibition.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use crate::engine::store::alerts::StoredAlert;
-use crate::model::{Change, GateReason, Held, Sequence, Timestamp};
+use crate::engine::forwarding::routing::GroupKey;
+use crate::engine::store::alerts::{AlertSlot, StoredAlert};
+use crate::model::{GateReason, RESEND_TIME, Sequence, Timestamp};
 
 const MAX_HOLD_AFTER_RESTART: Duration = Duration::from_mins(15);
-/// With default timers, Prometheus resends a firing alert at least every 2m.
-const RESEND_TIME: Duration = Duration::from_secs(150);
 /// A firing alert that keeps failing must not delay resolves for longer.
-const MAX_HOLD: Duration = Duration::from_secs(25);
+pub(super) const MAX_HOLD: Duration = Duration::from_secs(25);
 /// A hold that runs out ends this much sooner. The refill starts the Alertmanager's flushes, and 15m is
 /// a multiple of the usual `group_interval`. A replica that flushed just before a resolve would reopen
 /// the incident that a peer closes while it waits for its turn.
 pub(super) const FLUSH_MARGIN: Duration = Duration::from_secs(10);
-pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+pub(in crate::engine::forwarding) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between an alert and those that must follow it. Alertmanager processes alerts
 /// concurrently and flushes an old alert's group at once, so an alert can overtake one that arrived
 /// just before it.
@@ -39,15 +41,27 @@ pub(super) const GROUPING_DELAY: Duration = Duration::from_millis(300);
 
 /// The reasons that last beyond a request. Not durable.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Gate {
+pub(in crate::engine::forwarding) struct Gate {
     limits: BTreeMap<GateReason, Timestamp>,
     /// The last push before the restart was found.
     last_stale_push: Sequence,
+    /// tocsin's startup.
+    restored_before: Timestamp,
+    /// The groups of the awaited alerts. `None` until a resolve is due, and without the routes.
+    pub(super) groups: Option<HashMap<GroupKey, AwaitedGroup>>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) enum AwaitedGroup {
+    Lacks(Vec<AlertSlot>),
+    /// The Alertmanager has its alerts. Resolves may follow at this time.
+    CompleteAt(Timestamp),
 }
 
 impl Gate {
     /// A running hold is never shortened.
     fn shut(&mut self, reason: GateReason, until: Timestamp) {
+        self.groups = None;
         self.limits.entry(reason).and_modify(|it| *it = until.max(*it)).or_insert(until);
     }
 
@@ -60,8 +74,13 @@ impl Gate {
     }
 
     /// Other senders can reach a new process `since` then. The pushes up to `last_push` preceded it.
-    pub(super) fn on_new_process(&mut self, since: Timestamp, last_push: Sequence) {
-        self.last_stale_push = last_push;
+    pub(super) fn on_new_process(
+        &mut self,
+        since: Timestamp,
+        last_push: Sequence,
+        startup: Timestamp,
+    ) {
+        (self.last_stale_push, self.restored_before) = (last_push, startup);
         self.shut(GateReason::OtherSenders, since + RESEND_TIME);
     }
 
@@ -76,10 +95,30 @@ impl Gate {
             }
             now < *until
         });
+        if self.awaits(now).is_none() {
+            self.groups = None;
+        }
+    }
+
+    /// Forgets the groups that have all their alerts.
+    pub(super) fn update_groups(&mut self, now: Timestamp, is_awaited: impl Fn(AlertSlot) -> bool) {
+        let Some(groups) = &mut self.groups else { return };
+        groups.retain(|_, group| match group {
+            AwaitedGroup::CompleteAt(at) => now < *at,
+            AwaitedGroup::Lacks(slots) => {
+                if !slots.iter().any(|slot| is_awaited(*slot)) {
+                    *group = AwaitedGroup::CompleteAt(now + GROUPING_DELAY);
+                }
+                true
+            }
+        });
     }
 
     /// The reasons that have not reached their limit, each with that limit.
-    pub(super) fn reasons(&self, now: Timestamp) -> impl Iterator<Item = (GateReason, Timestamp)> {
+    pub(in crate::engine::forwarding) fn reasons(
+        &self,
+        now: Timestamp,
+    ) -> impl Iterator<Item = (GateReason, Timestamp)> {
         self.limits.iter().map(|(reason, until)| (*reason, *until)).filter(move |it| now < it.1)
     }
 
@@ -87,52 +126,18 @@ impl Gate {
         self.reasons(now).any(|(running, _)| running == reason)
     }
 
-    /// The reason for which all resolves wait for the awaited alerts.
+    /// The reason for which resolves wait for the awaited alerts.
     pub(super) fn awaits(&self, now: Timestamp) -> Option<GateReason> {
         [GateReason::Restart, GateReason::Return].into_iter().find(|it| self.has(*it, now))
     }
 
     pub(super) fn is_stale(&self, resolve: &StoredAlert) -> bool {
-        resolve.is_event() && resolve.newest <= self.last_stale_push
+        let is_restored = resolve.alert.updated_at < self.restored_before && !resolve.is_only_path;
+        (resolve.is_event() || is_restored) && resolve.newest <= self.last_stale_push
     }
 
     pub(super) fn set_clock_back(&mut self, by: Duration) {
+        (self.restored_before, self.groups) = (self.restored_before - by, None);
         self.limits.values_mut().for_each(|until| *until = *until - by);
-    }
-}
-
-/// The gate as one request finds it.
-pub(super) struct Passage<'a> {
-    pub(super) gate: &'a Gate,
-    pub(super) now: Timestamp,
-    /// Set if it is shut to all resolves.
-    pub(super) shut: Option<GateReason>,
-    /// The earliest pending firing that the request lacks.
-    pub(super) earliest_firing: Option<Sequence>,
-}
-
-impl Passage<'_> {
-    /// Why this state waits, if it does.
-    pub(super) fn holds(&self, stored: &StoredAlert) -> Option<GateReason> {
-        if stored.phase == Change::Firing {
-            return None;
-        }
-
-        let is_stale =
-            self.gate.is_stale(stored) && self.gate.has(GateReason::OtherSenders, self.now);
-        let overtakes = self.earliest_firing.is_some_and(|firing| firing < stored.changed)
-            && self.now < stored.resolved_at() + MAX_HOLD;
-        (self.shut)
-            .or_else(|| is_stale.then_some(GateReason::OtherSenders))
-            .or_else(|| overtakes.then_some(GateReason::Backlog))
-    }
-
-    /// What the forwarder is told, if a resolve is `held` or a hold is running.
-    pub(super) fn report(&self, held: Option<GateReason>, interval: Duration) -> Option<Held> {
-        let running = || self.gate.reasons(self.now);
-        Some(Held {
-            reason: running().map(|(reason, _)| reason).chain(held).min()?,
-            check_after: running().map(|it| it.1.since(self.now)).fold(interval, Duration::min),
-        })
     }
 }

@@ -105,7 +105,7 @@ impl Ledger {
     ) {
         let alert = &stored.alert;
         let is_plain_resolve = loss == Loss::ArrivedEnded
-            && (alert.starts_at >= alert.ends_at || self.ended.contains_key(&stored.id));
+            && (alert.starts_at >= alert.ends_at || self.ended.get(stored.id).is_some());
         if !stored.is_event()
             || is_plain_resolve
             || self.destinations.iter().any(|state| state.progress(slot).has_accepted_firing())

@@ -28,17 +28,15 @@
 //! changes.
 //!
 //! An *event* is an alert that only tocsin can resend, such as a script's. [`refill`] sends it again
-//! to a restarted Alertmanager. [`unseen`] has the rules for one without `endsAt`, and
-//! [`late`] for any firing that ends before an Alertmanager has notified it.
+//! to a restarted Alertmanager. [`kept`] has the rules for one without `endsAt`.
 
 mod awaited;
 mod backlog;
 mod discovery;
-pub(crate) mod ended;
-pub(crate) mod exposure;
-mod gate;
-mod late;
+pub(super) mod gate;
+mod kept;
 pub(crate) mod lost_events;
+mod passage;
 pub(crate) mod progress;
 pub(crate) mod recipient;
 mod refill;
@@ -46,31 +44,31 @@ mod rejected;
 pub(crate) mod removed;
 pub(crate) mod state;
 pub(crate) mod unnoticed;
-mod unseen;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::ended::EndedFiring;
-use self::exposure::Unseen;
 use self::lost_events::{Loss, LostEvents};
 use self::progress::Progress;
 use self::removed::Removed;
-use self::state::{DestinationState, MAX_QUEUE_TIME};
+use self::state::{DestinationState, Kept, MAX_QUEUE_TIME};
 use self::unnoticed::Unnoticed;
+use super::late::ended::Ended;
 use super::routing::Routing;
 use crate::engine::store::alerts::{AlertSlot, Alerts, PutResult, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::engine::store::limits::StoreLimits;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
-    Alert, AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome,
+    AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome, LabelSet,
     RejectedAlert, Timestamp,
 };
 
 /// How long after a resolve the request that carried the firing may still succeed.
 const LATE_RESPONSE_WINDOW: Duration = Duration::from_secs(60);
+/// An Alertmanager that has had no request for this long was missing from discovery.
+const MAX_PROBE_GAP: Duration = Duration::from_mins(2);
 
 /// A change and its outcome, as the journal records them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,13 +80,16 @@ pub(crate) struct RecordedOutcome {
 
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
-    destinations: Vec<DestinationState>,
+    pub(super) destinations: Vec<DestinationState>,
+    /// For the last change of the entries: each destination that it has replaced, with one that has its
+    /// state. Not durable.
+    successors: Vec<(Destination, Destination)>,
     /// The combined balance of removed destinations.
     gone: Balance,
     rejected: VecDeque<RejectedAlert>,
     pub(in crate::engine) unnoticed: Option<Unnoticed>,
     pub(in crate::engine) lost_events: LostEvents,
-    pub(in crate::engine) ended: BTreeMap<AlertId, EndedFiring>,
+    pub(in crate::engine) ended: Ended,
     /// Since when firings are tracked for late delivery.
     pub(in crate::engine) tracks_since: Option<Timestamp>,
     /// Oldest first.
@@ -148,7 +149,7 @@ impl Ledger {
         holding.map(|state| Arc::clone(&state.destination.url)).collect()
     }
 
-    fn of_entry(&self, set: [u8; 16]) -> impl Iterator<Item = &DestinationState> {
+    pub(super) fn of_entry(&self, set: [u8; 16]) -> impl Iterator<Item = &DestinationState> {
         self.destinations.iter().filter(move |state| state.destination.set == set)
     }
 
@@ -159,9 +160,14 @@ impl Ledger {
     }
 
     /// An entry's Alertmanagers usually have one configuration.
-    fn routing(&self, set: [u8; 16]) -> &Routing {
+    pub(super) fn routing(&self, set: [u8; 16]) -> &Routing {
         let known = self.of_entry(set).filter_map(|state| state.routing.as_deref());
         known.min_by_key(|routing| routing.plan.is_none()).unwrap_or(Routing::UNKNOWN)
+    }
+
+    /// Returns true if the alert is a source of any Alertmanager's inhibition rules.
+    pub(in crate::engine) fn is_inhibitor(&self, labels: &LabelSet) -> bool {
+        self.destinations.iter().flat_map(|it| &it.routing).any(|it| it.is_inhibitor(labels))
     }
 
     /// The outcome of a firing that one Alertmanager missed: `noticed` if any Alertmanager of the
@@ -229,17 +235,22 @@ impl Ledger {
         match (change, &put.previous) {
             (Some(Change::Firing), _) => self.begin_firing(slot, stored, due_since, alerts),
             (Some(Change::Resolved), Some(firing)) => self.end_firing(slot, stored, firing),
+            (None, Some(old))
+                if stored
+                    .fixed_end()
+                    .is_some_and(|_| stored.end(Audience::Routes) < old.ends_at) =>
+            {
+                self.end_firing(slot, stored, old);
+                self.destinations.iter_mut().for_each(|state| state.progress_mut(slot).lose());
+            }
             _ => {}
         }
 
-        for state in &mut self.destinations {
-            state.accept(slot, change);
-            state.scan_at_end(stored);
-        }
+        self.destinations.iter_mut().for_each(|state| state.accept(slot, change));
         if stored.is_open_ended() {
             self.keep(slot, stored);
-        } else if let Some(previous) = put.previous.as_ref().filter(|it| it.timeout) {
-            self.end_kept_event(slot, previous.ends_at.since(previous.updated_at));
+        } else if put.previous.as_ref().is_some_and(|it| it.timeout) {
+            self.destinations.iter_mut().for_each(|state| _ = state.kept.remove(&slot));
         }
         if change.is_none() && stored.phase == Change::Resolved {
             self.review_repeated_resolve(slot, stored);
@@ -257,8 +268,7 @@ impl Ledger {
         }
     }
 
-    /// Ends the alert's earlier changes. An earlier firing that is kept or late is not lost, because
-    /// the new one takes its place.
+    /// Ends the alert's earlier changes.
     fn begin_firing(
         &mut self,
         slot: AlertSlot,
@@ -266,36 +276,10 @@ impl Ledger {
         due_since: Option<Timestamp>,
         alerts: &Alerts,
     ) {
-        let is_on_time = |it: &Unseen| it.exposure.is_on_time();
-        let on_time =
-            self.destinations.iter().filter(|it| it.unseen.get(&slot).is_some_and(is_on_time));
-        let on_time = Vec::from_iter(on_time.map(|state| state.destination.set));
-        for state in &mut self.destinations {
-            let earlier = state.unseen.remove(&slot);
-            let late = earlier
-                .filter(|it| it.fired_at.is_some() && !on_time.contains(&state.destination.set));
-            if late.is_some() || earlier.is_some_and(|it| it.is_kept) {
-                state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
-            }
-
-            if let Some(at) = due_since {
-                let unseen = late.filter(|it| !it.is_kept).unwrap_or_else(|| Unseen::fired(at));
-                state.unseen.insert(slot, Unseen { hold: None, ..unseen });
-            }
-        }
-
+        self.track_firing(slot, due_since);
         self.close_firing(stored.alert.updated_at, alerts, slot, ChangeOutcome::Superseded);
         self.close_resolve(slot, ChangeOutcome::Superseded);
-        self.ended.remove(&stored.id);
-    }
-
-    fn end_firing(&mut self, slot: AlertSlot, stored: &StoredAlert, firing: &Alert) {
-        let unseen = self.destinations.iter().filter_map(|state| state.unseen.get(&slot)?.fired_at);
-        let fired_at = unseen.min();
-        if fired_at.is_some() || stored.is_event() {
-            let fired_at = fired_at.unwrap_or(firing.starts_at);
-            self.ended.insert(stored.id, EndedFiring::new(firing, fired_at, &stored.alert));
-        }
+        self.ended.remove(stored.id);
     }
 
     /// A request to an Alertmanager has ended.
@@ -307,10 +291,16 @@ impl Ledger {
     ) {
         let Some(index) = self.index_of(to) else { return };
         let state = &mut self.destinations[index];
-        state.is_failing = !accepted;
-        if !accepted {
+        if accepted {
+            let limit = if state.is_failing { MAX_QUEUE_TIME } else { MAX_PROBE_GAP };
+            if !state.answered_at.is_zero() && now.since(state.answered_at) > limit {
+                state.outage_since.get_or_insert(state.answered_at);
+            }
+            state.answered_at = now;
+        } else {
             state.failed_at = now;
         }
+        state.is_failing = !accepted;
     }
 
     /// Records for the backup that no destination has accepted an alert's latest push.
@@ -347,11 +337,18 @@ impl Ledger {
     }
 
     pub(in crate::engine) fn index_of(&self, destination: &Destination) -> Option<usize> {
-        let states = || self.destinations.iter().map(|state| &state.destination);
-        // A request that was in flight when its entry changed still belongs to the same
-        // Alertmanager.
-        let moved = || states().position(|known| known.url == destination.url);
-        states().position(|known| known == destination).or_else(moved)
+        let index =
+            |of: &Destination| self.destinations.iter().position(|it| it.destination == *of);
+        // A request that was in flight when its entry changed belongs to the successor, if there is only one.
+        index(destination).or_else(|| {
+            let mut successors = self.successors.iter().filter(|(old, _)| old == destination);
+            index(&successors.next().filter(|_| successors.next().is_none())?.1)
+        })
+    }
+
+    /// The destinations whose states this one has inherited when their entries changed.
+    pub(in crate::engine) fn predecessors(&self, of: &Destination) -> Vec<&Destination> {
+        self.successors.iter().filter(|(_, new)| new == of).map(|(old, _)| old).collect()
     }
 
     /// Applies the forwarder's outcomes, and returns the changes that they ended.
@@ -379,6 +376,7 @@ impl Ledger {
 
             let progress = self.destinations[index].progress_mut(slot);
             progress.set_awaited(false);
+            progress.set_resolve_due(false);
             // A push that arrived during the request must still be sent.
             if outcome.sequence >= stored.newest {
                 progress.clear_unsent();
@@ -421,7 +419,9 @@ impl Ledger {
             return [was_firing.then_some((Change::Firing, outcome)), None];
         }
         if stored.phase == Change::Firing {
-            return [Some((Change::Firing, outcome)), None];
+            // An invented resolve is no change.
+            let is_invented = self.destinations[index].progress(slot).is_resolve_due();
+            return [(!is_invented).then_some((Change::Firing, outcome)), None];
         }
 
         // A firing that is still pending will never be sent after its resolve.
@@ -459,14 +459,10 @@ impl Ledger {
         now: Timestamp,
     ) {
         let end_expiry = limits.end_expiry;
-        self.expire_unseen(alerts, (end_expiry, limits.late_max_age), grace, now);
+        self.expire_kept(alerts, end_expiry, grace, now);
+        self.expire_ends(alerts, end_expiry, now);
+        self.expire_firings(alerts, limits.late_max_age, now);
         self.expire_removed(alerts, now);
-        self.ended.retain(|id, ended| {
-            alerts.slot_of_id(*id).is_some_and(|slot| {
-                now < ended.valid_until
-                    || self.destinations.iter().any(|it| it.owed(slot).is_some())
-            })
-        });
         if self.destinations.iter().all(|state| state.balance.pending == 0) {
             return;
         }
@@ -477,12 +473,11 @@ impl Ledger {
             alerts.slots().filter(|(_, stored)| !stored.fires(Audience::Alertmanagers, now))
         {
             let resolved_for = now.since(stored.resolved_at());
+            let is_valid_there = self.ended.get(stored.id).is_some_and(|it| now < it.valid_until);
             match stored.phase {
-                _ if self.expects_late(slot, stored) => {}
+                _ if self.may_owe(now, slot, stored) => {}
                 Change::Firing => self.close_firing(now, alerts, slot, too_late),
-                Change::Resolved
-                    if resolved_for >= end_expiry && !self.ended.contains_key(&stored.id) =>
-                {
+                Change::Resolved if resolved_for >= end_expiry && !is_valid_there => {
                     self.close_firing(now, alerts, slot, ChangeOutcome::Superseded);
                     self.close_resolve(slot, too_late);
                 }
@@ -516,21 +511,36 @@ impl Ledger {
 
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
         self.lost_events.values_mut().for_each(|lost| lost.at = lost.at - by);
-        self.ended.values_mut().for_each(|ended| ended.set_clock_back(by));
+        self.ended.set_clock_back(by);
         self.tracks_since = self.tracks_since.map(|since| since - by);
         for state in &mut self.destinations {
-            state.unseen.values_mut().for_each(|unseen| unseen.set_clock_back(by));
+            for unseen in state.unseen.values_mut() {
+                unseen.fired_at = unseen.fired_at - by;
+                unseen.exposure.set_clock_back(by);
+            }
+            for kept in state.kept.values_mut() {
+                if let Kept::Until(timeout) = kept {
+                    *timeout = *timeout - by;
+                }
+            }
+            state.ends.values_mut().for_each(|it| it.set_clock_back(by));
             (state.late_at, state.failed_at) = (state.late_at - by, state.failed_at - by);
-            state.next_scan = Timestamp::ZERO;
+            (state.next_timeout, state.repeated_at) = (Timestamp::ZERO, Timestamp::ZERO);
+            state.dispatches_at = state.dispatches_at - by;
+            state.answered_at = state.answered_at - by;
+            state.outage_since = state.outage_since.map(|since| since - by);
             state.refilled_at = state.refilled_at - by;
             state.gate.set_clock_back(by);
         }
     }
 
-    /// Called at startup, after which resends are no longer due.
-    pub(in crate::engine) fn forget_resends(&mut self) {
+    /// Called at startup. Resends are no longer due, and what began in the downtime is not on time.
+    pub(in crate::engine) fn end_downtime(&mut self, now: Timestamp) {
         self.all_progress().for_each(Progress::clear_unsent);
-        self.destinations.iter_mut().for_each(|state| state.is_failing = false);
+        for state in &mut self.destinations {
+            (state.is_failing, state.outage_since) = (false, None);
+            (state.failed_at, state.answered_at) = (now - Duration::from_nanos(1), now);
+        }
     }
 
     /// Returns true if a change of this alert is pending for any destination.
@@ -551,11 +561,18 @@ impl Ledger {
         outcome: ChangeOutcome,
         alerts: &Alerts,
     ) {
-        self.destinations.iter_mut().for_each(|state| _ = state.unseen.remove(&slot));
+        for state in &mut self.destinations {
+            state.unseen.remove(&slot);
+            state.kept.remove(&slot);
+            state.ends.remove(&slot);
+        }
         self.close_firing(now, alerts, slot, outcome);
         self.close_resolve(slot, outcome);
         for state in &mut self.destinations {
             *state.progress_mut(slot) = Progress::default();
+        }
+        if let Some(stored) = alerts.at(slot) {
+            self.ended.remove(stored.id);
         }
     }
 }

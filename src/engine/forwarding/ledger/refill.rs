@@ -1,21 +1,13 @@
 //! The *refill* of a restarted Alertmanager: the firing alerts that it is sent again, and that the
 //! gate waits for. `src/forward/restart.rs` drives the sequence.
 
-use std::time::Duration;
-
 use super::progress::Progress;
-use super::recipient::Recipient;
+use super::recipient::{MAX_SKIPPED_VALIDITY, Recipient};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, Refill, Timestamp};
-
-/// How long rule engines keep resending a resolved alert.
-const RESOLVE_RESEND_WINDOW: Duration = Duration::from_mins(15);
-/// A direct alert that is valid for no longer than this is about to be resent. That covers rules
-/// with intervals of up to 5m, whose alerts would otherwise overtake their inhibitors.
-const MAX_SKIPPED_VALIDITY: Duration = Duration::from_mins(21);
 
 /// What a restarted Alertmanager needs of one alert.
 #[derive(Clone, Copy)]
@@ -23,22 +15,19 @@ enum Need {
     Nothing,
     /// The firing, from tocsin. Resolves wait for it.
     Firing,
-    /// The firing, from its rule engine, because tocsin's copy may be stale. Resolves wait for it.
+    /// The firing, from its sender, because tocsin's copy may be stale. Resolves wait for it.
     NextPush,
-    /// The resolve, which it may not have notified before it stopped.
-    Resolve,
 }
 
 impl Need {
     fn of_rule(stored: &StoredAlert, grace: RestartGrace, now: Timestamp) -> Self {
         let alert = &stored.alert;
-        // A restored alert may have resolved, or fired again, while tocsin was down.
+        // A restored alert may have resolved while tocsin was down.
         let is_restored = alert.updated_at < grace.started_at;
         match stored.phase {
             Change::Firing if is_restored && grace.is_firing(stored, now) => Self::NextPush,
             _ if is_restored => Self::Nothing,
             Change::Firing if stored.fires(Audience::Alertmanagers, now) => Self::Firing,
-            Change::Resolved if now.since(alert.ends_at) < RESOLVE_RESEND_WINDOW => Self::Resolve,
             Change::Firing | Change::Resolved => Self::Nothing,
         }
     }
@@ -52,9 +41,9 @@ fn may_skip(progress: Progress, stored: &StoredAlert) -> bool {
 }
 
 impl Ledger {
-    /// Marks what a restarted Alertmanager has lost. The events and their recent resolves are due
-    /// again. So are a rule engine's, if they were received since tocsin's startup. Its restored and
-    /// direct firing alerts are awaited from it.
+    /// Marks what a restarted Alertmanager has lost. The firing events are due again. So are a rule
+    /// engine's alerts that have the grace, and were received since tocsin's startup. Its others are
+    /// awaited from it. `late::resolves` decides about the alerts that have ended.
     ///
     /// The Alertmanager has forgotten its alerts but not its notification log. A resolve that
     /// reaches it before the other alerts of its group would close their incident, so resolves are
@@ -80,7 +69,9 @@ impl Ledger {
             let need = if has_ended(stored) {
                 // Sending it would reopen an incident that another rule engine has resolved.
                 Need::Nothing
-            } else if to.is_direct_firing(stored) {
+            } else if to.is_direct_firing(stored)
+                || (to.awaits_push(stored) && grace.is_firing(stored, now))
+            {
                 Need::NextPush
             } else {
                 match stored.origin {
@@ -95,7 +86,7 @@ impl Ledger {
             has_lost_firing |= progress.is_awaited();
 
             let has_turn = stored.is_event() || refill != Refill::Events;
-            if has_turn && matches!(need, Need::Firing | Need::Resolve) {
+            if has_turn && matches!(need, Need::Firing) {
                 progress.mark_unsent();
             }
         }
@@ -114,27 +105,17 @@ impl Ledger {
         now: Timestamp,
     ) -> Need {
         let state = &self.destinations[index];
-        if stored.phase == Change::Resolved {
-            // If its log still lists the event as firing, the job's next failure pages no one.
-            let is_recent = now.since(stored.alert.updated_at) < RESOLVE_RESEND_WINDOW;
-            let has_fired = self.acceptances(state.destination.set, slot) > 0;
-            return if is_recent && has_fired { Need::Resolve } else { Need::Nothing };
-        }
-
         // It would time out later here than at a peer, and reopen the incident that the peer closes.
-        if stored.alert.timeout && self.has_newest(state.destination.set, slot) {
-            return Need::Nothing;
-        }
-
-        if stored.fires(Audience::Routes, now) || state.keeps(slot) {
-            Need::Firing
-        } else {
-            Need::Nothing
+        let is_at_peer = stored.alert.timeout && self.has_newest(state.destination.set, slot);
+        match stored.fires(Audience::Routes, now) || state.keeps(slot) {
+            true if is_at_peer => Need::NextPush,
+            true => Need::Firing,
+            false => Need::Nothing,
         }
     }
 
-    /// Stops retrying the direct firing alerts that the rule engine is about to resend, or that an
-    /// Alertmanager of the entry has accepted before. Returns those that the backup may count as
+    /// Stops retrying the direct firing alerts that the rule engine is about to resend, and any that awaits
+    /// a push and that an Alertmanager of the entry has accepted before. Returns those that the backup may count as
     /// accepted, and the pending changes that this has ended.
     ///
     /// Prometheus may have restarted or lost the rule since their last push. At a restarted
@@ -151,7 +132,7 @@ impl Ledger {
         };
         let set = self.destinations[index].destination.set;
 
-        for (slot, stored) in alerts.slots().filter(|(_, stored)| to.is_direct_firing(stored)) {
+        for (slot, stored) in alerts.slots().filter(|(_, stored)| to.awaits_push(stored)) {
             let is_accepted = self.acceptances(set, slot) > 0;
             let state = &mut self.destinations[index];
             let progress = state.progress_mut(slot);
@@ -162,7 +143,8 @@ impl Ledger {
                     recorded.push(RecordedOutcome { id, change, outcome });
                 }
                 skipped.push(id);
-            } else if may_skip(*progress, stored)
+            } else if to.is_direct_firing(stored)
+                && may_skip(*progress, stored)
                 && stored.alert.updated_at < to.contact.healthy_since
             {
                 // Only once, or an Alertmanager in a crash loop would keep the backup from paging.

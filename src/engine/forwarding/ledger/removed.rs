@@ -15,7 +15,7 @@ use super::Ledger;
 use super::state::DestinationState;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::engine::store::ends::Audience;
-use crate::model::{Accepted, AlertId, Change, Destination, RemovedOutcome, Timestamp, Timing};
+use crate::model::{Accepted, AlertId, Change, Destination, RemovedOutcome, Resolve, Timestamp};
 
 /// Beyond this, the one that was removed first is forgotten.
 const MAX_REMOVED: usize = 200;
@@ -29,6 +29,12 @@ pub(crate) struct Removed {
     is_running: bool,
 }
 
+impl Removed {
+    pub(super) fn is_listed_as(&self, new: &Destination, active: &[Destination]) -> bool {
+        self.destination == *new || new.succeeds(&self.destination, active.iter().map(|it| it.set))
+    }
+}
+
 impl Ledger {
     pub(super) fn note_removed(&mut self, state: &DestinationState, alerts: &Alerts) {
         if state.destination.url.is_empty() {
@@ -40,10 +46,10 @@ impl Ledger {
             // The request of a pending firing may have been applied.
             let progress = state.progress(slot);
             let has_firing = progress.has_accepted_firing() || progress.is_pending(Change::Firing);
+            let earlier = self.ended.get(stored.id).map(|it| it.valid_until);
             let end = match stored.phase {
-                Change::Firing => Some(stored.end(Audience::Sender)),
-                Change::Resolved if progress.has_accepted_change() => None,
-                Change::Resolved => self.ended.get(&stored.id).map(|it| it.valid_until),
+                Change::Firing => earlier.max(Some(stored.end(Audience::Sender))),
+                Change::Resolved => earlier.filter(|_| !progress.has_accepted_change()),
             };
             events.extend(end.filter(|_| has_firing).map(|end| (stored.id, end)));
         }
@@ -62,23 +68,24 @@ impl Ledger {
         active: &[Destination],
         alerts: &Alerts,
     ) {
-        let is_same = |Removed { destination: old, .. }: &Removed| {
-            old.url == new.url && (old.set == new.set || active.iter().all(|it| it.set != old.set))
-        };
-        let (Some(position), Some(index)) =
-            (self.removed.iter().position(is_same), self.index_of(new))
-        else {
-            return;
-        };
+        let is_same = |it: &&Removed| it.is_listed_as(new, active);
+        let removed = Vec::from_iter(self.removed.iter().filter(is_same));
+        let Some(index) = self.index_of(new).filter(|_| !removed.is_empty()) else { return };
 
-        let (removed, state) = (self.removed.remove(position), &mut self.destinations[index]);
+        let state = &mut self.destinations[index];
         state.is_relisted = true;
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.is_event()) {
+            let had_firing = removed.iter().any(|it| it.events.contains_key(&stored.id));
+            if had_firing {
+                state.progress_mut(slot).open();
+                state.progress_mut(slot).lose();
+            }
+
             let is_missed = match stored.phase {
                 Change::Firing => {
                     stored.fires(Audience::Alertmanagers, now) && !stored.alert.timeout
                 }
-                Change::Resolved => removed.events.contains_key(&stored.id),
+                Change::Resolved => had_firing,
             };
             if is_missed && !state.progress(slot).is_pending(stored.phase) {
                 state.progress_mut(slot).withdraw_acceptance();
@@ -104,7 +111,9 @@ impl Ledger {
     ) -> Vec<(Destination, Vec<Accepted>)> {
         let resolves = |Removed { destination, events, .. }: &Removed| {
             let stored = events.keys().filter_map(|id| alerts.get_by_id(*id));
-            let mut resolved = Vec::from_iter(stored.filter(|it| it.phase == Change::Resolved));
+            let mut resolved = Vec::from_iter(
+                stored.filter(|it| !it.alert.timeout && !it.fires(Audience::Alertmanagers, now)),
+            );
             if !resolved.is_empty() {
                 // It gets no new alerts, so a resolve would close the incident of one that fires.
                 let routing = self.routing(destination.set);
@@ -114,6 +123,7 @@ impl Ledger {
                 resolved
                     .retain(|it| !routing.groups(&it.alert.labels).any(|it| open.contains(&it)));
             }
+            let resolve = |stored| self.resolve_state(stored, Resolve::Pushed, false);
             (destination.clone(), resolved.into_iter().map(resolve).collect())
         };
         self.removed
@@ -152,16 +162,5 @@ impl Ledger {
         for removed in &mut self.removed {
             removed.events.retain(|id, end| now < *end && alerts.get_by_id(*id).is_some());
         }
-    }
-}
-
-fn resolve(stored: &StoredAlert) -> Accepted {
-    Accepted {
-        id: stored.id,
-        sequence: stored.newest,
-        alert: stored.state(Audience::Alertmanagers),
-        change: Some(Change::Resolved),
-        path: stored.path.clone(),
-        timing: Timing::LateEvent,
     }
 }

@@ -4,15 +4,24 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::exposure::{Exposure, Unseen};
+use serde::{Deserialize, Serialize};
+
 use super::gate::Gate;
 use super::progress::Progress;
+use crate::engine::forwarding::late::state::{Exposure, Unseen};
 use crate::engine::forwarding::routing::Routing;
-use crate::engine::store::alerts::{AlertSlot, StoredAlert};
+use crate::engine::store::alerts::AlertSlot;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Timestamp};
 
 /// An alert that has waited longer than this is not on time.
 pub(super) const MAX_QUEUE_TIME: Duration = Duration::from_secs(10);
+
+/// A [kept event](super::kept) at one Alertmanager. Snapshots store it, so its variants are part of the journal format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Kept {
+    Unsent,
+    Until(Timestamp),
+}
 
 /// One destination's part of the ledger.
 #[derive(Debug, Clone)]
@@ -20,20 +29,30 @@ pub(crate) struct DestinationState {
     pub(crate) destination: Destination,
     pub(crate) balance: Balance,
     /// By slot.
-    pub(super) progress: Vec<Progress>,
+    pub(in crate::engine::forwarding) progress: Vec<Progress>,
     pub(crate) unseen: BTreeMap<AlertSlot, Unseen>,
+    pub(crate) kept: BTreeMap<AlertSlot, Kept>,
+    /// The ends that it has, and may not have flushed. Not durable.
+    pub(in crate::engine::forwarding) ends: BTreeMap<AlertSlot, Exposure>,
+    /// When their resolves were last repeated. Not durable.
+    pub(in crate::engine::forwarding) repeated_at: Timestamp,
+    /// When its process has certainly begun to flush. Not durable.
+    pub(in crate::engine::forwarding) dispatches_at: Timestamp,
     /// When it last accepted a firing that had ended.
     pub(crate) late_at: Timestamp,
-    /// No unseen firing is seen before this time. Not durable.
-    pub(super) next_scan: Timestamp,
-    /// Whether its last request has failed, and when one last did. Not durable.
-    pub(super) is_failing: bool,
-    pub(super) failed_at: Timestamp,
+    /// No kept event times out there before this time. Not durable.
+    pub(super) next_timeout: Timestamp,
+    /// Whether its last request has failed, when one last did, and when one last succeeded. Not durable.
+    pub(in crate::engine::forwarding) is_failing: bool,
+    pub(in crate::engine::forwarding) failed_at: Timestamp,
+    pub(super) answered_at: Timestamp,
+    /// Its last success before an outage that has not been reviewed yet. Not durable.
+    pub(in crate::engine::forwarding) outage_since: Option<Timestamp>,
     /// When it was last found to have restarted. Not durable.
     pub(super) refilled_at: Timestamp,
     /// Whether it has yet to be refilled after it was listed again. Not durable.
     pub(super) is_relisted: bool,
-    pub(super) gate: Gate,
+    pub(in crate::engine::forwarding) gate: Gate,
     pub(super) routing: Option<Arc<Routing>>,
 }
 
@@ -45,9 +64,15 @@ impl DestinationState {
             progress: Vec::new(),
             unseen: BTreeMap::new(),
             late_at: Timestamp::ZERO,
-            next_scan: Timestamp::ZERO,
+            kept: BTreeMap::new(),
+            ends: BTreeMap::new(),
+            repeated_at: Timestamp::ZERO,
+            dispatches_at: Timestamp::ZERO,
+            next_timeout: Timestamp::ZERO,
             is_failing: false,
             failed_at: Timestamp::ZERO,
+            answered_at: Timestamp::ZERO,
+            outage_since: None,
             refilled_at: Timestamp::ZERO,
             is_relisted: false,
             gate: Gate::default(),
@@ -86,52 +111,16 @@ impl DestinationState {
         (0..).zip(all).filter(|(_, it)| it.is_pending(Change::Firing)).map(|(slot, _)| slot)
     }
 
-    pub(super) fn keeps(&self, slot: AlertSlot) -> bool {
-        self.kept(slot).is_some()
-    }
-
-    /// The state of a kept event.
-    pub(crate) fn kept(&self, slot: AlertSlot) -> Option<Exposure> {
-        self.unseen.get(&slot).filter(|it| it.is_kept).map(|it| it.exposure)
-    }
-
-    pub(super) fn kept_events(&self) -> impl Iterator<Item = (AlertSlot, Exposure)> {
-        self.unseen.iter().filter(|(_, it)| it.is_kept).map(|(slot, it)| (*slot, it.exposure))
-    }
-
-    /// An unseen firing that is delivered late if it ends, with its start.
-    pub(super) fn owed(&self, slot: AlertSlot) -> Option<(Unseen, Timestamp)> {
-        let unseen = self.unseen.get(&slot).filter(|it| !it.is_kept)?;
-        Some((*unseen, unseen.fired_at?))
-    }
-
     /// Returns true if a firing that it accepts `now` is on time.
-    pub(super) fn is_prompt(&self, now: Timestamp, fired_at: Timestamp, hold: Duration) -> bool {
+    pub(in crate::engine::forwarding) fn is_prompt(
+        &self,
+        now: Timestamp,
+        fired_at: Timestamp,
+        hold: Duration,
+    ) -> bool {
         now.since(fired_at) <= MAX_QUEUE_TIME
             && self.failed_at < fired_at
             && self.late_at + hold * 2 <= now
-    }
-
-    pub(super) fn set_unseen(&mut self, slot: AlertSlot, unseen: Unseen) {
-        self.unseen.insert(slot, unseen);
-        self.expose(slot, unseen.exposure);
-    }
-
-    pub(super) fn expose(&mut self, slot: AlertSlot, exposure: Exposure) {
-        self.next_scan = self.next_scan.min(exposure.until().unwrap_or(Timestamp::MAX));
-        self.unseen.entry(slot).and_modify(|unseen| unseen.exposure = exposure);
-    }
-
-    /// An event that is on time is seen at its end, even if that comes before a flush.
-    pub(super) fn scan_at_end(&mut self, stored: &StoredAlert) {
-        self.next_scan = self.next_scan.min(stored.fixed_end().unwrap_or(Timestamp::MAX));
-    }
-
-    /// The firing is not delivered late. A kept event stays kept.
-    pub(super) fn forgive(&mut self, slot: AlertSlot) {
-        if let Some(unseen) = self.unseen.remove(&slot).filter(|it| it.is_kept) {
-            self.unseen.insert(slot, Unseen { fired_at: None, ..unseen });
-        }
     }
 
     pub(crate) fn count_pending(&self) -> u64 {
@@ -154,6 +143,7 @@ impl DestinationState {
     pub(crate) fn accept(&mut self, slot: AlertSlot, change: Option<Change>) {
         self.progress_mut(slot).on_push(change);
         if let Some(change) = change {
+            self.ends.remove(&slot);
             self.add_pending(slot, change);
         }
     }

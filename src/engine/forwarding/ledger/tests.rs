@@ -222,6 +222,7 @@ fn firing_alerts_are_sent_first_and_timeouts_never() {
 fn a_restarted_alertmanager_gets_the_alerts_received_since_startup() {
     let am = to(1, "am");
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
+    fixture.0.limits.timeout_grace = Some(std::time::Duration::from_mins(15));
     for name in ["a", "b"] {
         fixture.push(0, alert(name, 0, 600));
     }

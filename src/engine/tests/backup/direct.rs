@@ -102,6 +102,7 @@ fn a_restarted_alertmanager_gets_only_what_prometheus_does_not_send_to_it() {
     for (is_listed, refill) in [(true, &["script"][..]), (false, BOTH)] {
         let mut world = beside_prometheus(1);
         poll(&mut world, |path| path.listed.retain(|_| is_listed));
+        poll(&mut world, |path| path.is_only_path = !is_listed);
         push(&mut world, BOTH);
         world.run_to_second(30);
         restart(&mut world, 0);

@@ -117,7 +117,7 @@ fn fires_upstream_since(world: &World, name: &str, at: Timestamp) -> bool {
 /// `None` once the alert has left the store, after which tocsin collects no evidence.
 fn has_unconfirmed_timeout(world: &World, name: &str) -> Option<bool> {
     let engine = &world.sidecar.engine;
-    let timeouts = engine.delivery().timeouts.as_ref().unwrap();
+    let timeouts = &engine.delivery().timeouts;
     let stored = engine.alerts().get(&labels_of(name));
     stored.map(|it| timeouts.is_unconfirmed(it.id, &it.alert, world.now()))
 }

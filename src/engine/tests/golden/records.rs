@@ -8,8 +8,8 @@ use crate::engine::backup::missed::batch::Batch;
 use crate::engine::backup::missed::queue::{Queues, State};
 use crate::engine::backup::need::awaited::{EventPage, EventStep};
 use crate::engine::backup::need::overdue::{NewOverdue, OverdueChanges};
+use crate::engine::forwarding::late::state::{Exposure, Hold, LateStep};
 use crate::engine::forwarding::ledger::RecordedOutcome;
-use crate::engine::forwarding::ledger::exposure::{Exposure, LateStep};
 use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
@@ -40,13 +40,23 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("restarted".to_owned(), record::restarted(at(10), &destination())),
     ];
     samples.extend(outcomes());
-    let exposures =
-        variants!(Exposure: Unsent, Shown { since: at(1), until: at(2), is_on_time: true });
+    let holds = variants!(Hold: Flush(secs(3)), Inhibitor);
+    let exposures = variants!(Exposure:
+        Unsent,
+        OnTime { until: at(1) },
+        Delayed { until: at(2) },
+        Owed(holds[0].1),
+        Holding { until: at(4), hold: holds[1].1 },
+    );
     let steps = variants!(LateStep:
         Switch(true),
-        Expose(destination(), exposures.into_iter().map(|(_, it)| (AlertId(7), it)).collect()),
+        Set(destination(), exposures.into_iter().map(|(_, it)| (AlertId(7), it)).collect()),
         GiveUp(destination(), vec![AlertId(7)]),
         Finish(destination(), vec![AlertId(7)]),
+        Withdraw(vec![AlertId(7)]),
+        Lost(destination(), vec![AlertId(7)]),
+        Regained(destination(), vec![AlertId(7)]),
+        Closed(destination(), vec![AlertId(7)]),
     );
     samples
         .extend(steps.iter().map(|(name, it)| (format!("late/{name}"), record::late(at(10), it))));

@@ -19,7 +19,7 @@ use crate::forward::{
 };
 use crate::model::{
     Accepted, Alert, AlertId, Contact, Destination, DueStates, Fetch, ForwardOutcome, LabelSet,
-    PendingAlerts, RemovedOutcome, Timestamp,
+    PendingAlerts, RemovedOutcome, Sequence, Timestamp,
 };
 
 /// The virtual time in which the forwarders run.
@@ -144,6 +144,10 @@ impl Store for Process {
         self.handle(Input::Removed { destination, outcome })
     }
 
+    fn grace_ended(&self, states: Vec<(AlertId, Sequence)>) -> BoxFuture<()> {
+        self.handle(Input::GraceEnded(states))
+    }
+
     fn report(
         &self,
         destination: Destination,
@@ -187,6 +191,7 @@ pub(crate) fn set_config(number: u8) -> SetConfig {
         timeout: secs(10),
         relabel_configs: Vec::new(),
         alert_relabel_configs: Vec::new(),
+        is_held: false,
     }
 }
 

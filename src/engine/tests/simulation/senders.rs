@@ -110,8 +110,13 @@ impl Post for Network {
         self.clients[index_of(&url)].status(url, timeout)
     }
 
-    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
-        self.clients[index_of(&url)].firing(url, timeout)
+    fn firing(
+        &self,
+        url: Arc<str>,
+        filter: Option<String>,
+        timeout: Duration,
+    ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
+        self.clients[index_of(&url)].firing(url, filter, timeout)
     }
 }
 

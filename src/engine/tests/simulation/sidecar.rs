@@ -31,7 +31,7 @@ pub(super) struct Upstream {
     late: LateRequests,
     /// Whether each alert fires, by the last state that it accepted from any sender.
     pub(super) accepted: BTreeMap<String, bool>,
-    /// How many of the accepted alerts had timed out before they arrived.
+    /// How many of the accepted alerts had timed out before they arrived, and may still be real.
     pub(super) timeouts: usize,
     /// The processes to which a connection is open.
     connected: BTreeSet<usize>,
@@ -112,7 +112,10 @@ impl Upstream {
         let passage = self.passage(Request::Post(&alerts), now);
         let Some(delay) = passage.arrives_after else { return passage };
 
-        let has_timed_out = |it: &&Alert| it.is_resolved_at(now) && !it.annotations.is_empty();
+        // After three validities of 4m without the alert, its timeout is confirmed, and it gets a resolve.
+        let may_be_real = |it: &Alert| now < it.ends_at + Duration::from_mins(8);
+        let has_timed_out =
+            |it: &&Alert| it.is_resolved_at(now) && !it.annotations.is_empty() && may_be_real(it);
         self.timeouts += alerts.iter().filter(has_timed_out).count();
         self.late.add(now + delay, alerts);
         if self.down.is_none() {
@@ -191,12 +194,18 @@ impl Post for Client {
         })
     }
 
-    fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
+    fn firing(
+        &self,
+        _url: Arc<str>,
+        _filter: Option<String>,
+        _timeout: Duration,
+    ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
         let upstream = self.upstream.lock().unwrap();
         let is_readable =
             upstream.down.is_none() && !upstream.condition.is_some_and(Condition::fails_reads);
-        let firing = upstream.alertmanager.active().filter(|_| is_readable);
-        let firing = firing
+        let firing = upstream
+            .alertmanager
+            .active()
             .map(|alert| {
                 (
                     alert.labels.clone(),
@@ -204,11 +213,12 @@ impl Post for Client {
                         starts_at: alert.starts_at,
                         ends_at: alert.ends_at,
                         updated_at: alert.updated_at,
+                        generator_url: (*alert.generator_url).into(),
                     },
                 )
             })
             .collect();
-        Box::pin(std::future::ready(firing))
+        Box::pin(std::future::ready(is_readable.then_some(firing)))
     }
 }
 

@@ -234,11 +234,22 @@ impl Alertmanager {
     /// Resumes after `length`. The flushes that came due meanwhile happen now.
     pub(crate) fn thaw(&mut self, length: Duration) {
         self.is_frozen = false;
+        let started_at = self.sim.engine.delivery.grace.started_at;
         self.sim.freeze(length);
 
-        let (now, dispatcher) = (self.sim.now, &mut self.sim.engine.delivery.dispatcher);
+        // The engine takes this for a startup. Alertmanager does not wait for its start delay again.
+        let (now, delivery) = (self.sim.now, &mut self.sim.engine.delivery);
+        let delay = delivery.plan.as_ref().map(|it| it.options().start_delay);
+        let held_until = delay.filter(|it| !it.is_zero()).map(|it| now + it);
+        if held_until.is_some() {
+            delivery.grace.started_at = started_at;
+        }
+
+        let dispatcher = &mut delivery.dispatcher;
         for slot in dispatcher.slots() {
-            if dispatcher.group_mut(slot).is_some_and(|it| std::mem::take(&mut it.awaits_change)) {
+            let Some(group) = dispatcher.group_mut(slot) else { continue };
+            let is_held = held_until.is_some() && group.next_flush == held_until;
+            if std::mem::take(&mut group.awaits_change) || is_held {
                 dispatcher.schedule(slot, Some(now));
             }
         }

@@ -17,8 +17,7 @@ use crate::forward::{
     StatusResponse,
 };
 use crate::model::{
-    Alert, ENDED_AT, FailureReason, LabelSet, MatcherMode, RelabelRule, Silence, Timestamp,
-    decode_alerts,
+    Alert, FailureReason, LabelSet, MatcherMode, RelabelRule, Silence, Timestamp, decode_alerts,
 };
 
 /// The real client's limit for a GET.
@@ -236,17 +235,34 @@ impl Post for Client {
                 this.report_config(&url).await;
             }
             this.note_status(url, status.api);
-            Ok(status)
+            let is_served = matches!(status.api, Api::V2 { .. });
+            Ok(StatusResponse { config: is_served.then(Arc::default), ..status })
         })
     }
 
-    fn firing(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
+    fn firing(
+        &self,
+        url: Arc<str>,
+        _filter: Option<String>,
+        timeout: Duration,
+    ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
         let this = self.clone();
         Box::pin(async move {
             if this.get(&url, timeout).await != Response::Original {
-                return HashMap::new();
+                return None;
             }
-            this.at(&url, |it| list_firing(it, this.process.now()))
+            this.at(&url, |it| Some(list_firing(it, this.process.now())))
+        })
+    }
+
+    fn is_dispatching(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<bool> {
+        let this = self.clone();
+        Box::pin(async move {
+            let is_dispatching = |it: &mut Alertmanager| {
+                it.advance_to(this.process.now());
+                it.has_metrics && it.is_dispatching()
+            };
+            this.get(&url, timeout).await == Response::Original && this.at(&url, is_dispatching)
         })
     }
 
@@ -267,13 +283,14 @@ fn list_firing(alertmanager: &mut Alertmanager, now: Timestamp) -> HashMap<Label
 
     let firing =
         alertmanager.sim.engine.alerts().iter().filter(|it| it.fires(Audience::Routes, now));
-    let firing = firing.filter(|it| it.alert.annotations.get(ENDED_AT).is_none());
+    let firing = firing.filter(|it| !it.alert.is_marked_late());
     let alerts =
         firing.map(|it| with_times(Alert::clone(&it.alert), |at| alertmanager.reported(at)));
     let listed = |it: &Alert| Listed {
         starts_at: it.starts_at,
         ends_at: it.ends_at,
         updated_at: it.updated_at,
+        generator_url: (*it.generator_url).into(),
     };
     alerts.map(|it| (it.labels.clone(), listed(&it))).collect()
 }

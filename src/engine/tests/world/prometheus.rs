@@ -106,8 +106,15 @@ impl World {
     fn poll_one(&mut self, index: usize) {
         let Some(mut polls) = self.prometheus.polls[index].take() else { return };
         let now = self.now();
+        let sidecar = std::iter::once(&self.sidecar).chain(&self.peer).nth(index).unwrap();
         let has_read_rules = self.prometheus.rules[index].as_mut().map(|rules| {
-            polls.poll_rules(rules.states.as_deref(), std::mem::take(&mut rules.has_reloaded), now)
+            let has_reloaded = std::mem::take(&mut rules.has_reloaded);
+            polls.poll_rules(
+                rules.states.as_deref(),
+                has_reloaded,
+                &sidecar.engine,
+                (sidecar.now, now),
+            )
         });
 
         let (was_proven, queues) = (polls.is_proven(), self.queues(index));
@@ -137,10 +144,14 @@ impl World {
     fn confirm_timeouts(&mut self, index: usize, has_read_rules: Option<bool>) {
         let (mut polls, now) = (self.prometheus.polls[index].take().unwrap(), self.now());
         let sidecar = self.sidecar_at(index);
-        let ended = match has_read_rules {
+        let (ended, dropped) = match has_read_rules {
             Some(has_read) => polls.confirm_timeouts(&sidecar.engine, has_read, (sidecar.now, now)),
-            None => sidecar.engine.left_out_by_polled(now).map(|stored| stored.id).collect(),
+            None => (
+                sidecar.engine.left_out_by_polled(now).map(|stored| stored.id).collect(),
+                Vec::new(),
+            ),
         };
+        sidecar.end_grace(dropped);
         if !ended.is_empty() {
             sidecar.handle(Input::Delivery(DeliveryInput::TimeoutsConfirmed(ended)));
         }

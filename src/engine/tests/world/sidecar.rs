@@ -20,8 +20,8 @@ use crate::engine::{
 };
 use crate::forward::{Post, QueueView, SetConfig};
 use crate::model::{
-    Alert, Destination, Matchers, NameValidation, NotifiedBy, Regex, RelabelAction, RelabelConfig,
-    Timestamp,
+    Accepted, Alert, Destination, Matchers, NameValidation, NotifiedBy, Regex, RelabelAction,
+    RelabelConfig, Timestamp,
 };
 
 /// The server's defaults, apart from the one that depends on the machine's memory.
@@ -61,6 +61,8 @@ pub(crate) enum Listener {
 
 const PUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
+type WaitingPush = (Timestamp, Pusher, Listener, Vec<Alert>);
+
 /// Scenarios use the engine directly, so the forwarder has it only while it runs.
 pub(in crate::engine::tests) struct Sidecar {
     sim: Sim,
@@ -69,7 +71,7 @@ pub(in crate::engine::tests) struct Sidecar {
     pub(crate) name: Arc<str>,
     pub(crate) down: Option<Downtime>,
     /// Set while systemd keeps its socket open: the pushes that wait there.
-    pub(super) waiting: Option<Vec<(Timestamp, Pusher, Listener, Vec<Alert>)>>,
+    pub(super) waiting: Option<Vec<WaitingPush>>,
 }
 
 impl Deref for Sidecar {
@@ -132,6 +134,10 @@ impl Sidecar {
                 self.receive(read_late(alerts, now), (pusher, listener), now);
             }
         }
+    }
+
+    pub(super) fn end_grace(&self, dropped: Vec<Accepted>) {
+        self.daemon.manager().unwrap().end_grace(dropped);
     }
 
     /// How many Alertmanagers count as failing.

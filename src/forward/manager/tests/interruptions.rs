@@ -143,7 +143,7 @@ async fn a_reload_during_a_slow_resolve_does_not_let_it_end_the_next_firing() {
     rig.push(firing.clone());
     wait(10).await;
     let last = rig.network.alerts("am").pop().unwrap();
-    assert_eq!(last["endsAt"], firing[0].ends_at.to_rfc3339_millis());
+    assert_eq!(last["endsAt"], (firing[0].ends_at + GRACE).to_rfc3339_millis());
 }
 
 #[tokio::test(start_paused = true)]

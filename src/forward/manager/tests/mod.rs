@@ -35,8 +35,11 @@ use crate::forward::store::Clock;
 use crate::model::{
     Accepted, Alert, ChangeOutcome, Contact, Destination, DueStates, FailureReason, Fetch,
     ForwardOutcome, LabelSet, NameValidation, PendingAlerts, Refill, RelabelAction, RelabelConfig,
-    RelabelRule, RemovedOutcome, Suppression, Timestamp,
+    RelabelRule, RemovedOutcome, Silence, Suppression, Timestamp,
 };
+
+/// With any grace, tocsin resends a rule's alerts itself, as their only path does.
+const GRACE: Duration = Duration::from_millis(1);
 
 /// How a mock Alertmanager responds.
 #[derive(Debug, Clone, PartialEq)]
@@ -96,6 +99,7 @@ struct Network {
     status_requests: Mutex<Vec<String>>,
     /// How often the firing alerts were listed.
     listings: Mutex<usize>,
+    silence_reads: Mutex<usize>,
 }
 
 impl Network {
@@ -322,16 +326,30 @@ impl Post for Client {
         })
     }
 
-    fn firing(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<HashMap<LabelSet, Listed>> {
+    fn firing(
+        &self,
+        _url: Arc<str>,
+        _filter: Option<String>,
+        _timeout: Duration,
+    ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
         *self.0.listings.lock().unwrap() += 1;
         let firing = self.0.firing.lock().expect("lock is not poisoned");
         let labels = |name: &str| LabelSet::from_iter([("alertname", name)]);
         let since = *self.0.firing_since.lock().expect("lock is not poisoned");
         let ends_at = self.0.firing_until.lock().unwrap().unwrap_or(Timestamp::MAX);
-        let listed =
-            |at: Timestamp| Listed { starts_at: since.unwrap_or(at), ends_at, updated_at: at };
+        let listed = |at: Timestamp| Listed {
+            starts_at: since.unwrap_or(at),
+            ends_at,
+            updated_at: at,
+            generator_url: "".into(),
+        };
         let firing = firing.iter().map(|(name, at)| (labels(name), listed(*at))).collect();
-        Box::pin(std::future::ready(firing))
+        Box::pin(std::future::ready(Some(firing)))
+    }
+
+    fn silences(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<Vec<Silence>> {
+        *self.0.silence_reads.lock().unwrap() += 1;
+        Box::pin(std::future::ready(Vec::new()))
     }
 }
 
@@ -380,6 +398,10 @@ impl Store for EngineStore {
 
     fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()> {
         self.handle(Input::Removed { destination, outcome })
+    }
+
+    fn grace_ended(&self, states: Vec<(AlertId, crate::model::Sequence)>) -> BoxFuture<()> {
+        self.handle(Input::GraceEnded(states))
     }
 
     fn report(
@@ -439,8 +461,9 @@ impl Rig {
             seed: 1,
         };
         adjust(&mut options);
+        let limits = StoreLimits { timeout_grace: Some(GRACE), ..StoreLimits::default() };
         let store = Arc::new(EngineStore {
-            engine: Mutex::new(Engine::new(StoreLimits::default())),
+            engine: Mutex::new(Engine::new(limits)),
             known: watch::Sender::default(),
             attempted: Mutex::default(),
             outages: Mutex::default(),
@@ -495,6 +518,12 @@ impl Rig {
     fn push(&self, alerts: Vec<Alert>) {
         let mut engine = self.store.engine.lock().expect("lock is not poisoned");
         let handled = engine.handle((self.clock)(), Input::Alerts { alerts, path: None });
+        self.manager.send(&handled.accepted);
+    }
+
+    fn push_over_socket(&self, alerts: Vec<Alert>) {
+        let mut engine = self.store.engine.lock().expect("lock is not poisoned");
+        let handled = engine.handle((self.clock)(), Input::SocketAlerts(alerts));
         self.manager.send(&handled.accepted);
     }
 
@@ -578,6 +607,7 @@ fn set(number: u8) -> SetConfig {
         timeout: Duration::from_secs(10),
         relabel_configs: Vec::new(),
         alert_relabel_configs: Vec::new(),
+        is_held: false,
     }
 }
 

@@ -29,7 +29,9 @@ async fn a_new_firing_is_in_the_next_request_at_any_backlog() {
             rig.push(rig.firing(["new".to_owned()]));
             sleep(40 * SECOND).await;
             let names = rig.network.names("am");
-            assert!(names[44..48].contains(&"new".to_owned()), "{behavior:?}, {capacity}");
+            let mut batches = rig.network.batches("am").into_iter().filter(|size| *size > 0);
+            let next = 44..44 + batches.nth(11).unwrap();
+            assert!(names[next].contains(&"new".to_owned()), "{behavior:?}, {capacity}");
         }
     }
 }
@@ -63,7 +65,10 @@ async fn a_storm_that_times_out_does_not_keep_its_own_rest_out_of_the_queue() {
     rig.network.set("am", Behavior::Late(None));
     rig.push(rig.firing(numbered(0..20)));
     sleep(100 * SECOND).await;
-    assert_eq!(rig.network.names("am")[..20], numbered(0..20));
+
+    // Only the last of these requests has room for retries.
+    let expected = [0..16, 0..4, 16..20].into_iter().flat_map(numbered);
+    assert_eq!(rig.network.names("am")[..24], Vec::from_iter(expected));
 }
 
 #[tokio::test(start_paused = true)]
@@ -76,7 +81,7 @@ async fn a_refill_is_one_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_recoverys_resolves_share_one_listing_and_let_a_new_alert_pass() {
+async fn a_recoverys_resolves_share_their_listings_and_let_a_new_alert_pass() {
     let rig = with_waiting_resends(8, Behavior::Down).await;
     rig.push(rig.resolved(numbered(0..40)));
     sleep(10 * SECOND).await;
@@ -88,7 +93,8 @@ async fn a_recoverys_resolves_share_one_listing_and_let_a_new_alert_pass() {
     sleep(20 * SECOND).await;
     assert!(position(&rig, "new") <= sent + 4);
     assert_eq!(rig.network.names("am").len(), 81);
-    assert_eq!(*rig.network.listings.lock().unwrap(), 1);
+    // The first has only the names of its own batch.
+    assert_eq!(*rig.network.listings.lock().unwrap(), 2);
 }
 
 #[tokio::test(start_paused = true)]

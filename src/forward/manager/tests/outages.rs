@@ -1,6 +1,7 @@
 //! No alert is lost while an Alertmanager is down or returns errors.
 
 use super::*;
+use crate::engine::{Cluster, DeliveryInput};
 
 #[tokio::test(start_paused = true)]
 async fn alerts_arrive_once_after_an_outage_that_overflows_the_queue() {
@@ -266,4 +267,21 @@ async fn a_firing_alert_that_keeps_failing_delays_resolves_for_25s() {
 
     tokio::time::sleep(Duration::from_secs(7)).await;
     assert_eq!(rig.network.names("am"), ["a", "a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_of_late_alerts_reads_the_silences_once() {
+    let rig = Rig::with(&["am"], |options| options.max_batch_size = 4).await;
+    let started = DeliveryInput::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
+    rig.store.handle(Input::Delivery(started)).await;
+    rig.network.set("am", Behavior::Down);
+    rig.push(rig.firing(numbered(0..40)));
+    tokio::time::sleep(Duration::from_mins(1)).await;
+    rig.push(rig.resolved(numbered(0..40)));
+    tokio::time::sleep(Duration::from_mins(1)).await;
+
+    rig.network.set("am", Behavior::Up);
+    tokio::time::sleep(Duration::from_mins(1)).await;
+    assert_eq!(rig.network.names("am").len(), 40);
+    assert_eq!(*rig.network.silence_reads.lock().unwrap(), 1);
 }

@@ -133,7 +133,7 @@ pub(super) async fn both_restart_with_a_pending_resolve() -> (Rig, usize) {
     rig.push(rig.firing(["a", "b"].map(String::from)));
     rig.settle().await;
     rig.network.set("am", Behavior::Down);
-    rig.push(rig.resolved(["b".to_owned()]));
+    rig.push_over_socket(rig.resolved(["b".to_owned()]));
     rig.settle().await;
     let started = DeliveryInput::Started { cluster: Cluster::default(), stopped_at: (rig.clock)() };
     rig.store.handle(Input::Delivery(started)).await;
@@ -202,7 +202,9 @@ async fn checking_the_hold_on_resolves_keeps_the_order_of_a_full_queue() {
 async fn a_refill_is_stored_as_interrupted_until_the_resolves_are_released() {
     let (rig, _) = both_restart_with_a_pending_resolve().await;
     let started_at = Timestamp::from_unix(rig.network.started.lock().unwrap()["am"], 0);
-    let stored = || rig.store.known.borrow().refill("http://am:9093/api/v2/alerts", started_at);
+    let destination =
+        rig.store.engine.lock().unwrap().ledger().balances().next().unwrap().0.clone();
+    let stored = || rig.store.known.borrow().refill(&destination, started_at);
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(stored(), Refill::Interrupted);
 

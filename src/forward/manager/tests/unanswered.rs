@@ -52,8 +52,10 @@ async fn new_alerts_overtake_resends_while_every_request_times_out() {
     rig.push(rig.firing(numbered(16..22)));
     sleep(120 * SECOND).await;
 
-    // A request lists its alerts by their last change.
-    let expected = [16..20, 0..2, 20..22, 2..16].into_iter().flat_map(numbered);
+    // Once requests time out, one has all that waits. It lists its alerts by their last change.
+    let expected = [16..20, 0..16, 20..22].into_iter().flat_map(numbered);
+    let batches = rig.network.batches("am").into_iter().filter(|size| *size > 0);
+    assert_eq!(Vec::from_iter(batches)[4..6], [4, 18]);
     assert_eq!(rig.network.names("am")[16..38], Vec::from_iter(expected));
 }
 
@@ -63,7 +65,7 @@ async fn only_another_senders_firing_supersedes_a_late_resolve() {
         let rig = Rig::with(&["am"], |_| {}).await;
         rig.network.set("am", Behavior::Late(None));
         let failure = job(&rig, 3600 * SECOND);
-        let listed_end = failure[0].ends_at + if is_own { Duration::ZERO } else { SECOND };
+        let listed_end = failure[0].ends_at + GRACE + if is_own { Duration::ZERO } else { SECOND };
         rig.push(failure);
         sleep(5 * SECOND).await;
         rig.push(job(&rig, Duration::ZERO));

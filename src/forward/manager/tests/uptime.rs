@@ -51,11 +51,13 @@ async fn resolves_wait_no_longer_than_the_restored_alerts_fire() {
     let rig = Rig::with(&["am"], |_| {}).await;
     rig.push(rig.firing(["a", "b"].map(String::from)));
     restart_tocsin(&rig).await;
+    // One that ended after the firing's `endsAt` would pass for an expired resend.
+    let resolve = rig.resolved(["b".to_owned()]);
     tokio::time::sleep(Duration::from_secs(600)).await;
     rig.network.restart("am");
-    rig.push(rig.resolved(["b".to_owned()]));
+    rig.push(resolve);
     tokio::time::sleep(Duration::from_secs(289)).await;
-    assert_eq!(rig.network.names("am").len(), 2);
+    assert_eq!(rig.network.names("am"), ["a", "b"]);
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert_eq!(rig.network.names("am").split_off(2), ["b"]);
 }

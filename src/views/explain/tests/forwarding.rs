@@ -75,8 +75,7 @@ fn are_waiting(tocsin: &Instance) -> Vec<bool> {
 #[test]
 fn an_event_waits_until_its_end_and_then_stays_lost() {
     for hosts in [&["down"][..], &[]] {
-        let mut tocsin = sidecar(hosts);
-        // It is too short to be delivered late.
+        let mut tocsin = Instance::without_late_delivery(None, hosts);
         tocsin.push("Export", at(0), at(20));
         assert_eq!(tocsin.explain("Export")["verdict"]["label"], "WAITING");
         assert_eq!(are_waiting(&tocsin), [true]);
@@ -101,7 +100,7 @@ fn a_longer_firing_still_waits_after_its_end() {
 /// A frozen Alertmanager pages for the timed-out request when it resumes.
 #[test]
 fn a_firing_that_was_never_accepted_may_still_have_paged() {
-    let mut tocsin = sidecar(&["frozen"]);
+    let mut tocsin = Instance::without_late_delivery(None, &["frozen"]);
     tocsin.fire("Export");
     tocsin.run_until(at(20));
     tocsin.resolve("Export", 0);
@@ -272,8 +271,8 @@ fn a_local_decision_says_nothing_about_the_alertmanagers() {
 
 /// Forwards to `am`, which is down, and routes each alert to this local receiver too.
 fn with_local_route(receiver: &str) -> Instance {
-    let mut tocsin =
-        Instance::with(Some(&format!("route: {{receiver: {receiver}}}")), Some(&["am"]));
+    let routes = format!("route: {{receiver: {receiver}}}");
+    let mut tocsin = Instance::without_late_delivery(Some(&routes), &["am"]);
     tocsin.forwarding_errors.insert(destination("am").url.to_string(), "refused".into());
     tocsin
 }

@@ -116,6 +116,20 @@ impl Instance {
 
     /// With `alertmanagers`, it forwards to those hosts.
     pub(super) fn with(yaml: Option<&str>, alertmanagers: Option<&[&str]>) -> Self {
+        Self::with_limits(yaml, alertmanagers, StoreLimits::default())
+    }
+
+    /// Without Alertmanager's routes, every firing that it has missed would wait for its return.
+    pub(super) fn without_late_delivery(yaml: Option<&str>, alertmanagers: &[&str]) -> Self {
+        let limits = StoreLimits { late_max_age: Duration::ZERO, ..StoreLimits::default() };
+        Self::with_limits(yaml, Some(alertmanagers), limits)
+    }
+
+    fn with_limits(
+        yaml: Option<&str>,
+        alertmanagers: Option<&[&str]>,
+        limits: StoreLimits,
+    ) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let settings = Settings {
             directory: directory.path().to_owned(),
@@ -127,7 +141,7 @@ impl Instance {
         let mut instance = Self {
             directory,
             now: START,
-            engine: Engine::new(StoreLimits::default()),
+            engine: Engine::new(limits),
             history: Some(History::start(&settings, Rules::default(), false).unwrap()),
             rules: Rules::for_test(None, None, alertmanagers.is_some()),
             replies: HashMap::new(),

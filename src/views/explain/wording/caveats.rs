@@ -91,7 +91,8 @@ impl Sentences<'_> {
                 host(&found.fired_by)
             ),
             Caveat::ResolveHeldFor(urls) => format!(
-                "tocsin holds the resolve until {} has the firing alerts, for 15m at most.",
+                "tocsin holds the resolve until {} has the firing alerts, for 15m at most. \
+                 After a restart, other senders get 2m30s to resend theirs.",
                 list(&Vec::from_iter(urls.iter().map(|url| host(url))))
             ),
             Caveat::ForwardedFirst => {

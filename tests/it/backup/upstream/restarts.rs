@@ -4,14 +4,17 @@ use super::alertmanager_yml;
 use crate::harness::{Alertmanager, Api, Release, Sink, TocsinBuilder, ago};
 
 /// Pushes a rule engine's alert that ends in `ends_in` seconds.
-async fn push(to: &Api, name: &str, ends_in: i64) {
-    let alerts = serde_json::json!([{
+fn alerts(name: &str, ends_in: i64) -> serde_json::Value {
+    serde_json::json!([{
         "labels": { "alertname": name, "job": "shop" },
         "startsAt": "2026-01-01T00:00:00Z",
         "endsAt": ago(-ends_in),
         "generatorURL": "http://prometheus/graph?g0.expr=up",
-    }]);
-    assert_eq!(to.push(&alerts).await, Ok(200));
+    }])
+}
+
+async fn push(to: &Api, name: &str, ends_in: i64) {
+    assert_eq!(to.push(&alerts(name, ends_in)).await, Ok(200));
 }
 
 #[tokio::test]
@@ -31,7 +34,8 @@ async fn a_pending_resolve_does_not_close_an_incident_in_which_a_restored_alert_
     hook.wait_for_body(|body| body["groupLabels"]["job"] == "before").await;
 
     alertmanager.stop().await;
-    push(&tocsin, "B", -1).await;
+    // From the port, a restored resolve would also wait 2m30s for other senders.
+    assert_eq!(tocsin.push_over_socket(&alerts("B", -1)).await, 200);
     tocsin.stop().await;
     alertmanager.start_again().await;
     tocsin.start().await;

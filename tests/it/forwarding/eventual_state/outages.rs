@@ -22,8 +22,11 @@ async fn push_from_rules(tocsin: &Tocsin, alerts: &[Value]) {
 }
 
 /// The timeout is long, because a request that times out is sent again.
+/// The mocks show no routes, so every firing that one has missed would be late.
+const NEVER_LATE: &str = "--alertmanager.late-max-age=0s";
+
 fn sidecar(alertmanager: &str) -> TocsinBuilder {
-    TocsinBuilder::new(&entry(alertmanager, "1m")).flag("--no-config.auto-reload")
+    TocsinBuilder::new(&entry(alertmanager, "1m")).flag("--no-config.auto-reload").flag(NEVER_LATE)
 }
 
 fn entry(alertmanager: &str, timeout: &str) -> String {
@@ -130,7 +133,8 @@ async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
 #[tokio::test]
 async fn a_resolve_follows_an_alertmanager_to_its_new_address() {
     let old = mock_alertmanager().await;
-    let tocsin = TocsinBuilder::forwarding_to(&[old.address().to_string()]).start().await;
+    let tocsin =
+        TocsinBuilder::forwarding_to(&[old.address().to_string()]).flag(NEVER_LATE).start().await;
     push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     wait_for_alert(&old, "Down firing").await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;

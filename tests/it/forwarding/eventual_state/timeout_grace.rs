@@ -84,7 +84,7 @@ async fn explain_names_the_grace_and_a_resolve_ends_it() {
     assert_eq!(tocsin.push(&json!([firing[1], resolve])).await, Ok(200));
     assert_eq!(tocsin.firing("alertname").await, ["Slow"]);
     eventually("the resolve is forwarded", || async {
-        alertmanager.accepted().into_iter().find(|alert| alert["endsAt"] == resolve["endsAt"])
+        alertmanager.accepted().into_iter().find(|alert| ends_at(alert) <= ends_at(&resolve))
     })
     .await;
 }
@@ -92,6 +92,8 @@ async fn explain_names_the_grace_and_a_resolve_ends_it() {
 /// How many alerts keep firing. Each has a rule group of its own, which Prometheus evaluates at its
 /// own offset.
 const LASTING: usize = 10;
+/// A bare `vector(1)` would get no grace.
+const FIRING: &str = "vector(1) > 0";
 /// Allowance for starting a program or delivering a notification.
 const SLACK: Duration = Duration::from_secs(10);
 
@@ -122,8 +124,8 @@ fn rules(timers: &Timers, with_ending: bool) -> String {
         format!("- {{name: {name}, rules: [{{alert: {name}, expr: {expr}, for: {pending}ms}}]}}\n")
     };
     let lasting: String =
-        (0..LASTING).map(|number| group(format!("Lasting{number}"), "vector(1)")).collect();
-    let ending = if with_ending { "vector(1)" } else { "vector(1) < 0" };
+        (0..LASTING).map(|number| group(format!("Lasting{number}"), FIRING)).collect();
+    let ending = if with_ending { FIRING } else { "vector(1) < 0" };
     format!("groups:\n{lasting}{}", group("Ending".to_owned(), ending))
 }
 

@@ -12,6 +12,8 @@ use super::transcript::{Entry, Transcript};
 use crate::harness::{Reply, Sink};
 
 pub(super) const EXTERNAL_URL: &str = "http://am.example";
+/// Turns off the default in which tocsin differs on purpose.
+pub(super) const LIKE_ALERTMANAGER: &str = "--notify.resolve-when-muted=false";
 /// How long `await` waits for a notification before the script continues without it.
 const AWAIT_TIMEOUT: Duration = Duration::from_secs(40);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use http::Method;
 use tokio::time::{Instant, sleep_until};
 
-use super::player::{EXTERNAL_URL, System, play};
+use super::player::{EXTERNAL_URL, LIKE_ALERTMANAGER, System, play};
 use super::script::Script;
 use super::transcript::Transcript;
 use crate::harness::{
@@ -190,6 +190,7 @@ impl Peer {
                 api: Api::with_client(client, base),
             };
         }
+        flags.push(LIKE_ALERTMANAGER.to_owned());
         let mut builder = flags.into_iter().fold(TocsinBuilder::new(config), TocsinBuilder::flag);
         if let Some(prefix) = prefix {
             builder = builder.route_prefix(prefix);

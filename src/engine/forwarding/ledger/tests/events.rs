@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::engine::Loss;
+use crate::model::Urgency;
 
 fn event(name: &str, starts: i64, ends: i64) -> Alert {
     Alert { generator_url: "".into(), ..alert(name, starts, ends) }
@@ -44,7 +45,8 @@ fn a_corrected_clock_moves_the_timeout_of_a_kept_event() {
             &Contact::steady(&am, at(0)),
             Fetch::new(Refill::All, 10),
         );
-        assert_eq!(backlog.ids().len(), resent, "restarted after {restarts_at}s");
+        let firings = backlog.alerts.iter().filter(|(_, urgency)| *urgency == Urgency::Firing);
+        assert_eq!(firings.count(), resent, "restarted after {restarts_at}s");
     }
 }
 

@@ -86,7 +86,9 @@ fn check_aftermath(world: &mut World) -> Result<(), String> {
     world.alertmanagers[0].broken.insert(Link::Push);
     push(world, "-one three");
     world.advance(secs(1));
-    world.fire_elsewhere("one");
+    let now = world.now();
+    let other = alert("one", "http://other/graph?g0.expr=", (now, now + secs(4 * MINUTE)), now);
+    world.alertmanagers[0].receive(vec![other], now);
     world.repair_links();
     expect(accepted_within(world, 10), &["three"])?;
 
@@ -95,7 +97,8 @@ fn check_aftermath(world: &mut World) -> Result<(), String> {
     push(world, "-two");
     let mut accepted = accepted_within(world, 10);
     let resolves = accepted.split_off(accepted.partition_point(|it| !it.starts_with('-')));
-    expect(accepted, &["bad", "db2", "old2", "three"])?;
+    // db2 and old2 are valid for only 4m, so they wait for their next push.
+    expect(accepted, &["bad", "three"])?;
     if resolves.contains(&"-two".to_owned()) { Ok(()) } else { Err("-two is held".to_owned()) }
 }
 

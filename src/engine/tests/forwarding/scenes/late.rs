@@ -47,6 +47,34 @@ fn a_late_page_has_the_firings_text_and_its_real_end() {
 }
 
 #[test]
+fn a_late_page_without_a_description_gets_one() {
+    let mut world = world(false, 1);
+    world.run(1);
+    world.kill_alertmanagers();
+    world.push(vec![with_link(&world, "job", 2 * MINUTE)]);
+    world.run(5);
+    after_return(&mut world);
+
+    let annotations = &world.alertmanagers[0].sim.sent[0].notification.alerts[0].annotations;
+    assert!(annotations.get("description").unwrap().starts_with("Delivered late, ended at "));
+}
+
+#[test]
+fn the_text_of_an_ended_firing_counts_until_it_is_delivered() {
+    let (mut world, text) = (world(false, 1), "x".repeat(50_000));
+    world.run(1);
+    world.kill_alertmanagers();
+    let annotations = labels(&[("log", &text)]);
+    world.push(vec![Alert { annotations, ..with_link(&world, "job", DAY) }]);
+    world.run(3);
+    world.push(vec![resolve(&world, "job")]);
+    assert!(world.sidecar.engine.store_bytes() > text.len());
+
+    assert_eq!(after_return(&mut world), PAGED_AND_RESOLVED);
+    assert!(world.sidecar.engine.store_bytes() < text.len());
+}
+
+#[test]
 fn it_pages_across_a_restart_of_tocsin_until_the_age_limit() {
     for (max_age, downtime, pages) in [(24, 23, true), (24, 25, false), (0, 0, false)] {
         let mut world = world(false, 2);

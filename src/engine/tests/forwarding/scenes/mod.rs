@@ -8,3 +8,4 @@ mod outlasting_outages;
 mod partitions;
 mod resolves;
 mod site;
+mod trials;

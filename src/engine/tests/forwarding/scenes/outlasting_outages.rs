@@ -120,7 +120,11 @@ fn a_replica_gets_no_late_copy_of_an_event_that_its_peer_has() {
         world.wait(2 * MINUTE);
         restart_one(&mut world, 1);
         world.wait(8 * MINUTE);
-        assert_eq!([copies(&world, 0, "a"), copies(&world, 1, "a")], [1, 0], "after {outage}s");
+        let firings = [0, 1].map(|index| {
+            let all = world.alertmanagers[index].accepted.iter().flat_map(|it| &it.2);
+            all.filter(|alert| alert.timeout).count()
+        });
+        assert_eq!(firings, [1, 0], "after {outage}s");
     }
 }
 

@@ -31,7 +31,11 @@ pub(super) fn partition(outage: Range<u64>, sources: Vec<Source>) -> Script {
 
 /// Returns true if an incident closes while one of its alerts fires, whatever direct pushes do.
 pub(super) fn closes_early(script: &Script, pager: &[Message]) -> bool {
-    pager.iter().filter(|it| it.alerts.values().all(|fires| !fires)).any(|closing| {
+    // The socket replays old pushes, so a replica flushes the first alert alone. If it waits for its
+    // turn, a real one still sends that as firing, and a simulated one its later state.
+    let has_replay = script.episodes.iter().any(|it| it.disturbance == Disturbance::FailsToStart);
+    let real = pager.iter().filter(|it| !has_replay || it.at == it.flushed_at);
+    real.filter(|it| it.alerts.values().all(|fires| !fires)).any(|closing| {
         let own = script.sources.iter().filter(|it| it.group == closing.group);
         own.flat_map(|it| &it.firings).any(|it| it.start < closing.at && closing.at < it.end)
     })

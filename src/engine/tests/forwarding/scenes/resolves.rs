@@ -164,7 +164,7 @@ fn a_resolve_with_a_fixed_date_outlasts_an_outage_or_a_restart() {
         } else {
             restart(&mut world);
         }
-        world.run(8);
+        world.run(12);
         assert_eq!(notified(&world), ["a", "-a"], "outage: {is_outage}");
     }
 }
@@ -182,8 +182,8 @@ fn an_alertmanager_whose_clock_is_ahead_does_not_prolong_the_wait() {
 }
 
 #[test]
-fn a_resolve_is_repeated_for_15m() {
-    for (minute, repeats) in [(14, 1), (17, 0)] {
+fn a_resolve_is_resent_after_a_restart_until_it_has_been_flushed() {
+    for (minute, repeats) in [(4, 1), (10, 0)] {
         let mut world = shared_incident(&["job"]);
         world.push(vec![resolve(&world, "job")]);
         world.run(minute);

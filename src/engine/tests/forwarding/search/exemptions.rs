@@ -1,17 +1,257 @@
-//! The causes of harm that no sender could prevent. Each is recognized from the script.
+//! The causes of harm that no sender could prevent, or that the design accepts. Each is recognized from
+//! the script, and has an entry in Limits.
 
-use super::checker::Finding;
+use std::ops::Range;
+
+use super::checker::{Finding, GRACE, Harm, Receiver, Story};
+use super::script::{Kind, RESOLVE_TIMEOUT, Role, Source, VALIDITY};
+use super::setup::{Own, Recipe};
+use crate::engine::tests::world::{Condition, Disturbance, Episode, MINUTE, Part, Skew};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Cause {
     BrokenPager,
+    LostLog,
+    MutedResolve,
+    TocsinDown,
+    DirectPath,
+    ShortWithBackup,
+    BetweenFlushes,
+    ShiftedMute,
+    GraceMutes,
+    OtherSender,
+    NoEnd,
+    HiddenRestart,
+    FlakyLink,
 }
 
+/// Each with the words that begin its entry.
+const CAUSES: [(Cause, &str); 13] = [
+    (Cause::BrokenPager, "Alertmanager accepts the alert, but pages no one"),
+    (Cause::LostLog, "Alertmanager loses its notification log"),
+    (Cause::MutedResolve, "The alert ends while Alertmanager mutes it"),
+    (Cause::TocsinDown, "tocsin or its host is down"),
+    (Cause::DirectPath, "Prometheus also sends to the Alertmanagers"),
+    (Cause::ShortWithBackup, "The alert is too short"),
+    (Cause::BetweenFlushes, "An alert starts and ends between two flushes"),
+    (Cause::ShiftedMute, "An outage shifts an alert"),
+    (Cause::GraceMutes, "The grace keeps an inhibitor firing"),
+    (Cause::OtherSender, "Alertmanager is recovering from a fault"),
+    (Cause::NoEnd, "An event has no `endsAt`"),
+    (Cause::HiddenRestart, "Alertmanager restarts while tocsin cannot read its status"),
+    (Cause::FlakyLink, "Only some requests get through in time"),
+];
+
 pub(super) fn cause_of(finding: &Finding<'_>) -> Option<Cause> {
-    use crate::engine::tests::world::Part;
-    let story = &finding.story;
-    let has_broken_pager =
-        story.script.episodes.iter().any(|it| it.disturbance.part() == Part::Pager);
-    (has_broken_pager && story.script.setup.own != super::setup::Own::Backup)
-        .then_some(Cause::BrokenPager)
+    CAUSES.into_iter().map(|it| it.0).find(|cause| cause.explains(finding))
+}
+
+impl Cause {
+    fn explains(self, Finding { harm, at, story }: &Finding<'_>) -> bool {
+        let (setup, source) = (&story.script.setup, story.source);
+        let firing = story.firing_before(*at);
+        let is_page = matches!(harm, Harm::LostPage | Harm::LatePage);
+        let is_at_pager = story.receiver == Receiver::Pager;
+        let faults =
+            || story.faults(firing.start.saturating_sub(story.recovery()), *at.max(&firing.end));
+
+        // The other causes do as much to direct pushes.
+        let is_tocsins_alone =
+            matches!(self, Self::TocsinDown | Self::ShiftedMute | Self::GraceMutes);
+        let window =
+            firing.start..if *at < story.script.ending { story.script.ending } else { u64::MAX };
+        if *harm == Harm::LostPage
+            && is_at_pager
+            && !is_tocsins_alone
+            && story.direct.page_in(&window).is_some()
+        {
+            return false;
+        }
+
+        match self {
+            Self::BrokenPager => {
+                is_at_pager
+                    && !matches!(harm, Harm::Crossed | Harm::FedSwitch)
+                    && !(is_page && setup.own == Own::Backup)
+                    && story.script.episodes.iter().any(|it| it.disturbance.part() == Part::Pager)
+            }
+            Self::LostLog => {
+                *harm == Harm::OpenIncident
+                    && is_at_pager
+                    && story.faults(0, *at).any(|it| loses_log(story, it))
+            }
+            Self::MutedResolve => {
+                *harm == Harm::OpenIncident
+                    && is_at_pager
+                    && story.group().any(|it| ends_muted(story, it))
+            }
+            Self::TocsinDown => {
+                let is_stored = (source.kind == Kind::Job
+                    || (source.is_rule() && setup.has_grace()))
+                    && is_at_pager
+                    && setup.own != Own::Backup;
+                (*harm == Harm::FalseResolve || (is_page && !is_stored))
+                    && faults().any(|it| it.disturbance.downtime().is_some())
+            }
+            Self::DirectPath => {
+                is_page
+                    && is_at_pager
+                    && setup.recipe == Recipe::Beside
+                    && source.is_rule()
+                    && faults().next().is_some()
+            }
+            Self::ShortWithBackup => {
+                is_page
+                    && setup.own == Own::Backup
+                    && firing.end - firing.start <= 6 * MINUTE
+                    && faults().next().is_some()
+            }
+            Self::BetweenFlushes => is_page && may_miss_flushes(story, firing),
+            Self::ShiftedMute => is_page && has_shifted_mute(story, firing),
+            Self::GraceMutes => is_page && source.role == Role::Target && grace_may_mute(story),
+            Self::HiddenRestart => {
+                is_at_pager
+                    && (is_page || matches!(harm, Harm::FalseResolve | Harm::OpenIncident))
+                    && hides_a_restart(story)
+            }
+            Self::FlakyLink => {
+                let recent = story.faults(at.saturating_sub(VALIDITY + story.recovery()), *at);
+                let links =
+                    Vec::from_iter(recent.filter(|it| it.disturbance.condition().is_some()));
+                let is_delayed =
+                    links.iter().any(|it| it.disturbance == Disturbance::Link(Condition::Delayed));
+                *harm == Harm::FalseResolve && is_at_pager && (is_delayed || links.len() > 1)
+            }
+            Self::NoEnd => {
+                matches!(harm, Harm::FalseResolve | Harm::Reopened)
+                    && matches!(source.kind, Kind::OpenEnded { .. })
+                    && setup.replicas > 1
+                    && story.group().count() > 1
+                    && story.faults(firing.start, firing.end).next().is_some()
+            }
+            Self::OtherSender => {
+                let has_restart =
+                    story.script.periods_of(Disturbance::RuleEngineRestart).next().is_some();
+                let is_awaited = source.is_rule()
+                    && (setup.recipe == Recipe::Beside || (has_restart && !setup.has_grace()));
+                *harm == Harm::FalseResolve
+                    && (source.kind == Kind::Bypass || is_awaited)
+                    && story.group().count() > 1
+                    && story.faults(at.saturating_sub(story.recovery()), *at).next().is_some()
+            }
+        }
+    }
+}
+
+/// A replica that is killed gets its log back only from a peer that has kept running.
+fn loses_log(story: &Story<'_>, fault: &Episode) -> bool {
+    let has_peer = fault.replica.is_some() && story.script.setup.is_clustered;
+    fault.disturbance == Disturbance::Crash && (!has_peer || story.script.episodes.len() > 1)
+}
+
+/// Returns true if pushes reach a new process, and its status does not reach tocsin.
+fn hides_a_restart(story: &Story<'_>) -> bool {
+    use Condition::{Delayed, GatewayTimeout, LosesResponses, StatusHangs};
+    let hides = |it: &Episode| {
+        matches!(
+            it.disturbance,
+            Disturbance::Link(Delayed | GatewayTimeout | LosesResponses | StatusHangs)
+        )
+    };
+    let mut restarts = story.script.episodes.iter().filter(|it| {
+        it.disturbance.part() == Part::Alertmanager
+            && !matches!(it.disturbance, Disturbance::Freeze(_) | Disturbance::Reload)
+    });
+    restarts.any(|it| story.faults(it.period.end, it.period.end + MINUTE).any(hides))
+}
+
+fn inhibitors<'a>(story: &Story<'a>) -> impl Iterator<Item = &'a Source> + use<'a> {
+    story.script.sources.iter().filter(|it| it.role == Role::Inhibitor)
+}
+
+/// Returns true if a silence, or an inhibitor that really fires, may cover the flush of a resolve.
+fn ends_muted(story: &Story<'_>, source: &Source) -> bool {
+    story.script.truth(source).iter().any(|firing| {
+        // It may time out instead, and a fault may delay either end.
+        let timeout = if story.script.removal(source).is_some()
+            || story.faults(0, firing.end).next().is_some()
+        {
+            GRACE + VALIDITY
+        } else {
+            0
+        };
+        let delayed =
+            story.faults(firing.end, firing.end + story.recovery()).map(|it| it.period.end).max();
+        let flush = firing.end..delayed.unwrap_or(0).max(firing.end + timeout) + story.recovery();
+        match source.role {
+            Role::Silenced { until } => flush.start < until,
+            Role::Target => inhibitors(story).flat_map(|it| &it.firings).any(|it| {
+                it.start <= flush.end && flush.start <= it.end && it.start < story.script.ending
+            }),
+            _ => false,
+        }
+    })
+}
+
+/// Returns true if a fault has moved the flushes of a group that exists, or the turn of a replica, so that
+/// none need fall within this firing.
+fn may_miss_flushes(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let (setup, unmuted_at) = match story.source.role {
+        Role::Silenced { until } => (&story.script.setup, until.max(firing.start)),
+        _ => (&story.script.setup, firing.start),
+    };
+    let length = firing.end.saturating_sub(unmuted_at);
+    let has_begun = |it: &Source| it.firings[0].start < unmuted_at;
+    let wait = if story.group().any(has_begun) { setup.group_interval } else { setup.group_wait };
+    // tocsin delivers it late only if it has seen every replica fail.
+    let is_unseen = |it: &Episode| {
+        it.replica.is_some()
+            || it.period.end <= unmuted_at
+            || it.period.is_empty()
+            || it.disturbance.only_hides_evidence()
+            || matches!(it.disturbance.part(), Part::RuleEngine | Part::Pager)
+    };
+    let mut faults = story.faults(0, firing.end).peekable();
+    let is_moved = faults.peek().is_some() || matches!(setup.skew, Skew::Behind(_));
+    length <= wait + setup.peer_wait() && is_moved && faults.all(is_unseen)
+}
+
+/// Returns true if a fault delays the alert into a mute, or an inhibitor's end beyond the alert's.
+fn has_shifted_mute(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let shifts = |it: &Source| {
+        let own = &it.firings[0];
+        let is_open_ended = matches!(it.kind, Kind::OpenEnded { .. });
+        story.faults(own.start.min(firing.start), own.end.max(firing.end)).any(|fault| {
+            let is_live =
+                own.start <= fault.period.end + story.recovery() && fault.period.end <= own.end;
+            let misses_end =
+                fault.disturbance.downtime().is_some() && fault.period.contains(&own.end);
+            is_live
+                || misses_end
+                || (is_open_ended
+                    && firing.start < fault.period.end + story.recovery() + RESOLVE_TIMEOUT)
+        })
+    };
+    // A slow clock makes Alertmanager ignore a rule's resolve until it is resent.
+    let is_slow = matches!(story.script.setup.skew, Skew::Behind(_));
+    let lingers =
+        |it: &Source| is_slow && it.is_rule() && firing.end <= it.firings[0].end + story.recovery();
+    story.source.role == Role::Target && inhibitors(story).any(|it| shifts(it) || lingers(it))
+}
+
+/// Returns true if an inhibitor's rule has gone silent where tocsin cannot see that it has ended.
+fn grace_may_mute(story: &Story<'_>) -> bool {
+    let (script, setup) = (story.script, &story.script.setup);
+    let has_restart = script.periods_of(Disturbance::RuleEngineRestart).next().is_some();
+    let is_blind = !setup.is_polled() || script.episodes.len() > 1;
+    (setup.has_grace() || story.receiver == Receiver::Local)
+        && inhibitors(story)
+            .any(|it| it.is_rule() && (has_restart || (is_blind && script.removal(it).is_some())))
+}
+
+#[test]
+fn each_cause_has_an_entry_in_limits() {
+    let limits = include_str!("../../../../../docs/limitations.md");
+    let missing = CAUSES.iter().filter(|(_, entry)| !limits.contains(entry));
+    assert_eq!(Vec::from_iter(missing), [] as [&(Cause, &str); 0]);
 }

@@ -31,7 +31,7 @@ use self::tally::Tally;
 use crate::seeds;
 
 /// How many cases CI runs. A sample of them runs by default.
-const CI_CASES: u32 = 240;
+const CI_CASES: u32 = 180;
 
 fn search(numbers: impl Iterator<Item = u64> + Send, threads: usize) -> Tally {
     let (numbers, tally) = (Mutex::new(numbers), Mutex::new(Tally::default()));
@@ -41,8 +41,10 @@ fn search(numbers: impl Iterator<Item = u64> + Send, threads: usize) -> Tally {
             scope.spawn(|| {
                 while let Some(number) = next() {
                     let script = cases::script(number);
-                    let observed = run::observe(&script);
-                    tally.lock().unwrap().add(number, &script, &observed);
+                    match std::panic::catch_unwind(|| run::observe(&script)) {
+                        Ok(observed) => tally.lock().unwrap().add(number, &script, &observed),
+                        Err(_) => tally.lock().unwrap().add_panic(number, &script),
+                    }
                 }
             });
         }

@@ -12,7 +12,7 @@ use crate::engine::tests::sim::{START, Sent, Sim, secs};
 use crate::engine::tests::world::{
     Alertmanager, BAD_ALERT, Disturbance, Listener, Pusher, STEP, Skew, World,
 };
-use crate::model::{Alert, ENDED_AT, Timestamp};
+use crate::model::{Alert, Timestamp};
 
 /// A notification that a receiver has accepted.
 #[derive(Debug, Clone)]
@@ -294,10 +294,10 @@ impl<'a> Run<'a> {
             }
 
             let alerts = accepted.iter().flat_map(|(.., alerts)| alerts);
-            let late = alerts.filter(|it| it.annotations.get(ENDED_AT).is_some());
+            let late = alerts.filter(|it| it.is_marked_late());
             sent_late.extend(late.map(|it| it.name().to_owned()));
         }
-        pager.sort_by_key(|it| it.at);
+        pager.sort_by_key(|it| (it.at, it.flushed_at));
         switch.sort_by_key(|it| it.at);
     }
 }

@@ -109,7 +109,7 @@ pub(crate) struct Script {
 
 impl Script {
     /// The faults stop, and every alert ends. After a pause, each fires again, and ends again.
-    pub(super) fn with_ending(
+    pub(crate) fn with_ending(
         setup: Setup,
         mut sources: Vec<Source>,
         episodes: Vec<Episode>,

@@ -8,7 +8,7 @@ use crate::engine::tests::sim::{matcher, plan, receiver, root, secs};
 use crate::engine::tests::world::{MINUTE, Rules, Skew, World};
 use crate::engine::{InhibitRuleDefinition, PlanDefinition, RouteDefinition};
 
-pub(super) const TENANTS: [&str; 2] = ["a", "b"];
+pub(crate) const TENANTS: [&str; 2] = ["a", "b"];
 /// The receiver that stands for a dead man's switch. The pager is `team`.
 pub(super) const SWITCH: &str = "switch";
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::checker::{Finding, check, repeats};
+use super::checker::{check, repeats};
 use super::exemptions::{Cause, cause_of};
 use super::run::Observed;
 use super::script::Script;
@@ -23,10 +23,10 @@ impl Tally {
         self.runs += 1;
 
         let (mut causes, mut lines) = (BTreeSet::new(), Vec::new());
-        for finding @ Finding { harm, at, story } in &check(script, observed) {
+        for finding in &check(script, observed) {
             match cause_of(finding) {
                 Some(cause) => drop(causes.insert(cause)),
-                None => lines.push(format!("! {harm:?} at {at}: {story}\n")),
+                None => lines.push(format!("! {finding}\n")),
             }
         }
         causes.into_iter().for_each(|cause| *self.excused.entry(cause).or_default() += 1);
@@ -41,6 +41,12 @@ impl Tally {
         for (sum, count) in sums.iter_mut().zip([1, direct[0], tocsin[0], direct[1], tocsin[1]]) {
             *sum += count;
         }
+    }
+
+    /// An assertion of the world has failed, such as that the journal restores the state.
+    pub(super) fn add_panic(&mut self, number: u64, script: &Script) {
+        self.runs += 1;
+        self.failures.insert(number, format!("case {number}: {script}! Panic\n"));
     }
 
     pub(super) fn assert_clean(&self) {

@@ -52,9 +52,11 @@ fn tamper(harm: Harm, story: &Story<'_>, changed: &mut Observed) -> bool {
     true
 }
 
-fn is_caught(script: &Script, source: &Source, changed: &Observed) -> bool {
-    let findings = check(script, changed);
-    findings.iter().any(|it| it.story.source.name == source.name && cause_of(it).is_none())
+/// Whether the checker finds a harm, and whether no exemption covers it.
+fn catches(script: &Script, source: &Source, changed: &Observed) -> [bool; 2] {
+    let mut findings = check(script, changed);
+    findings.retain(|it| it.story.source.name == source.name);
+    [!findings.is_empty(), findings.iter().any(|it| cause_of(it).is_none())]
 }
 
 #[test]
@@ -62,8 +64,8 @@ fn the_checker_finds_most_harms_that_are_put_in() {
     use Harm::{Crossed, FalseResolve, LostPage, NeedlessBackupPage, OpenIncident, Reopened};
     let harms = [LostPage, FalseResolve, OpenIncident, Reopened, Crossed, NeedlessBackupPage];
 
-    // By harm: how often it was tried, and how often it was found.
-    let mut tallies = BTreeMap::<Harm, [usize; 2]>::new();
+    // By harm: how often it was tried, found, and found without an exemption.
+    let mut tallies = BTreeMap::<Harm, [usize; 3]>::new();
     // The first has a backup.
     for script in seeds::up_to(48).map(|index| script(8 + index * 277)) {
         let observed = observe(&script);
@@ -71,17 +73,19 @@ fn the_checker_finds_most_harms_that_are_put_in() {
             let (story, mut changed) =
                 (Story::new(&script, &observed, source, Receiver::Pager), observed.clone());
             if source.role != Role::Switch && tamper(harm, &story, &mut changed) {
-                let [tried, found] = tallies.entry(harm).or_default();
-                (*tried, *found) =
-                    (*tried + 1, *found + usize::from(is_caught(&script, source, &changed)));
+                let [is_found, is_unexcused] = catches(&script, source, &changed);
+                let counts = tallies.entry(harm).or_default().iter_mut();
+                counts
+                    .zip([true, is_found, is_unexcused])
+                    .for_each(|(sum, it)| *sum += usize::from(it));
             }
         }
     }
 
     assert_eq!(tallies.len(), harms.len(), "{tallies:?}");
-    assert!(tallies.values().all(|[tried, found]| found * 2 > *tried), "{tallies:?}");
+    assert!(tallies.values().all(|[tried, _, unexcused]| unexcused * 2 > *tried), "{tallies:?}");
     if !seeds::is_sample() {
-        let [tried, found] = tallies[&LostPage];
-        assert!(found * 10 >= tried * 9, "{tallies:?}");
+        let [tried, found, unexcused] = tallies[&LostPage];
+        assert!(found * 10 >= tried * 9 && unexcused * 3 >= tried * 2, "{tallies:?}");
     }
 }

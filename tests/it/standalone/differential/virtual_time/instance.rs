@@ -19,7 +19,7 @@ use tocsin::notify::{Metrics, NotifyContext, Runner, build_receiver_integrations
 use tocsin::template::Zone;
 
 use super::START;
-use crate::standalone::differential::player::EXTERNAL_URL;
+use crate::standalone::differential::player::{EXTERNAL_URL, LIKE_ALERTMANAGER};
 
 pub(super) struct Instance {
     pub(super) engine: Engine,
@@ -42,6 +42,7 @@ fn parse(config: &str, options: &Options) -> Result<Arc<AlertmanagerFile>, Strin
 impl Instance {
     pub(super) fn start(flags: &[String], config: &str, cluster: Cluster, now: Timestamp) -> Self {
         let command = Options::augment_args(clap::Command::new("tocsin")).no_binary_name(true);
+        let flags = flags.iter().map(String::as_str).chain([LIKE_ALERTMANAGER]);
         let flags = command.try_get_matches_from(flags).expect("valid flags");
         let options = Options::from_arg_matches(&flags).expect("valid flags");
         let mut instance = Self {

@@ -46,7 +46,7 @@ impl Story<'_> {
         };
 
         let pager = self.at(Receiver::Pager);
-        let is_due = pager.due_pages().any(|(index, _)| index == 0)
+        let is_due = pager.due_pages().any(|(index, due)| index == 0 && due.at <= deadline)
             && self.source.kind != Kind::Bypass
             && deadline < period.end.min(firing.end);
         (is_due && pager.paged_at(0).is_none_or(|at| at > deadline))

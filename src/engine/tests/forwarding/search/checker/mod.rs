@@ -6,6 +6,7 @@ mod resolves;
 mod story;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 pub(super) use self::story::{Receiver, Story};
 use super::run::{Message, Observed};
@@ -17,6 +18,7 @@ use crate::engine::tests::world::{Disturbance, MINUTE};
 const RECONNECT: u64 = 35;
 /// Within this time, Prometheus resends what fires.
 const RESEND_TIME: u64 = 150;
+pub(super) const GRACE: u64 = 15 * MINUTE;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Harm {
@@ -57,6 +59,12 @@ pub(crate) struct Finding<'a> {
     pub(crate) harm: Harm,
     pub(super) at: u64,
     pub(super) story: Story<'a>,
+}
+
+impl fmt::Display for Finding<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} at {}: {}", self.harm, self.at, self.story)
+    }
 }
 
 pub(crate) fn check<'a>(script: &'a Script, observed: &'a Observed) -> Vec<Finding<'a>> {

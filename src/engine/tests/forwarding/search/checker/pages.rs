@@ -6,7 +6,10 @@ use super::Harm;
 use super::story::{Notice, Receiver, Story};
 use crate::engine::tests::forwarding::search::script::{Kind, Role};
 use crate::engine::tests::forwarding::search::setup::Own;
-use crate::engine::tests::world::{Part, STEP};
+use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Part, STEP};
+
+/// How long `PagesMissed` may take to name one more alert.
+const MISSED_PAGES_INTERVAL: u64 = 17 * MINUTE;
 
 impl Story<'_> {
     pub(super) fn pages(&self) -> Vec<(Harm, u64)> {
@@ -49,7 +52,10 @@ impl Story<'_> {
     /// one counts, except after the pause.
     pub(super) fn paged_at(&self, index: usize) -> Option<u64> {
         let window = self.window(index);
-        let is_open = window.start < self.script.ending && self.received.is_open_at(window.start);
+        // A replica that waits for its turn may open it a moment later.
+        let times = [window.start, window.start + self.script.setup.peer_wait()];
+        let is_open = window.start < self.script.ending
+            && times.iter().any(|at| self.received.is_open_at(*at));
         let own =
             is_open.then_some(window.start).or_else(|| Some(self.received.page_in(&window)?.at));
         if self.receiver != Receiver::Pager || self.script.setup.own != Own::Backup {
@@ -69,15 +75,16 @@ impl Story<'_> {
             return due.at + setup.peer_wait() + STEP;
         }
 
-        // A late inhibitor comes first.
-        let waits = if self.source.role == Role::Target { 3 } else { 1 };
-        due.at.max(self.script.faults_end()) + setup.start_delay + waits * self.recovery()
+        // A late inhibitor waits for its live targets, and the late ones wait for it.
+        let waits = if matches!(self.source.role, Role::Inhibitor | Role::Target) { 3 } else { 1 };
+        let report = if setup.own == Own::Backup { MISSED_PAGES_INTERVAL } else { 0 };
+        due.at.max(self.script.faults_end()) + setup.start_delay + waits * self.recovery() + report
     }
 
     /// Returns true if no flush could have paged for this firing.
     pub(super) fn cannot_page(&self, firing: &Range<u64>) -> bool {
         let sources = || self.script.sources.iter();
-        let is_alone = sources().filter(|it| it.group == self.source.group).count() == 1;
+        let is_alone = self.group().count() == 1;
         let is_muted = match self.source.role {
             Role::Silenced { until } => until > self.script.ending,
             Role::Target => sources().filter(|it| it.role == Role::Inhibitor).any(|inhibitor| {
@@ -99,9 +106,25 @@ impl Story<'_> {
                 [&self.reference, &self.direct].iter().any(|it| it.page_in(&period).is_some());
             let page = self.received.page_in(&period).filter(|_| !is_due)?;
             let firing = self.firing_before(page.flushed_at);
-            (*firing == self.firings[index] && self.cannot_page(firing))
+            // A fault may delay the resolve, or hide the timers. No fault hides a silence.
+            let is_in_doubt =
+                self.faults(firing.start.saturating_sub(self.recovery()), page.at).next().is_some()
+                    && !matches!(self.source.role, Role::Silenced { until } if until > page.at)
+                    && !self.is_knowingly_sent_late();
+            (*firing == self.firings[index] && self.cannot_page(firing) && !is_in_doubt)
                 .then_some((Harm::NeedlessPage, page.at))
         })
+    }
+
+    fn is_knowingly_sent_late(&self) -> bool {
+        let may_mislead = |it: &Episode| {
+            it.disturbance.downtime().is_some()
+                || it.disturbance == Disturbance::ClockSetBack
+                || it.disturbance == Disturbance::ChangedEntry
+                || it.disturbance == Disturbance::ChangedPassword
+        };
+        self.observed.tocsin.sent_late.contains(&self.source.name)
+            && !self.script.episodes.iter().any(may_mislead)
     }
 
     /// The promises that only the Alertmanagers' own state shows.

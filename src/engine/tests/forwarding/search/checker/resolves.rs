@@ -2,13 +2,11 @@
 
 use std::ops::Range;
 
-use super::Harm;
 use super::story::{Notice, Notices, Receiver, Story};
+use super::{GRACE, Harm};
 use crate::engine::tests::forwarding::search::script::Kind;
 use crate::engine::tests::forwarding::search::setup::Recipe;
-use crate::engine::tests::world::{Disturbance, Episode, MINUTE};
-
-const GRACE: u64 = 15 * MINUTE;
+use crate::engine::tests::world::{Disturbance, Episode};
 
 impl Story<'_> {
     pub(super) fn resolves(&self) -> Vec<(Harm, u64)> {
@@ -82,8 +80,9 @@ impl Story<'_> {
         self.script.removal(self.source).filter(|_| setup.recipe == Recipe::PolledOnlyPath)?;
         episodes.iter().all(|it| it.disturbance == Disturbance::RemovedRules).then_some(())?;
 
-        let due = self.reference.closings().take_while(|it| it.at < self.script.ending).last()?;
-        let deadline = due.at + setup.group_interval + setup.peer_wait();
+        let closings = self.reference.closings().chain(self.direct.closings());
+        let due = closings.map(|it| it.at).filter(|at| *at < self.script.ending).max()?;
+        let deadline = due + setup.group_interval + setup.peer_wait();
         self.received.is_open_at(deadline).then_some((Harm::LateResolve, deadline))
     }
 }

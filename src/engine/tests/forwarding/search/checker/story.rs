@@ -119,6 +119,12 @@ impl<'a> Story<'a> {
         Self::new(self.script, self.observed, self.source, receiver)
     }
 
+    /// The alerts of its group, with itself.
+    pub(crate) fn group(&self) -> impl Iterator<Item = &'a Source> + use<'a> {
+        let source = self.source;
+        self.script.sources.iter().filter(move |it| it.group == source.group)
+    }
+
     /// The firing that has last begun before this time.
     pub(crate) fn firing_before(&self, time: u64) -> &Range<u64> {
         self.firings.iter().rfind(|it| it.start < time).unwrap_or(&self.firings[0])

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::ledger::exposure::LateStep;
+use super::state::LateStep;
 use crate::engine::engine::Engine;
 use crate::engine::persist::record;
 use crate::engine::store::alerts::{Origin, StoredAlert};
-use crate::model::Timestamp;
+use crate::model::{AlertId, Timestamp};
 
 /// The last push before a stop may have failed, and a job's stored results arrive just after startup.
 const DOWNTIME_MARGIN: Duration = Duration::from_secs(10);
@@ -27,6 +27,16 @@ impl Engine {
                 self.unwritten_records.push(record::late(now, &step));
             }
         }
+    }
+
+    /// A person has resolved these alerts, so no one needs a late page for them.
+    pub(in crate::engine) fn withdraw(
+        &mut self,
+        now: Timestamp,
+        ids: Vec<AlertId>,
+    ) -> Option<Vec<u8>> {
+        let step = LateStep::Withdraw(ids);
+        self.ledger.apply_late(now, &step, &self.alerts).then(|| record::late(now, &step))
     }
 
     /// When a pushed firing should have reached the Alertmanagers. `None` if it is never late: a backup

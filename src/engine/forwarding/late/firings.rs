@@ -1,0 +1,322 @@
+//! What pushes, responses and restarts do to an unseen firing.
+//!
+//! A firing is *on time* if it is accepted within 10s, with no failed request in between, by a process
+//! that dispatches. A late alert keeps its group alive for two holds, during which a new firing waits
+//! for `group_interval` instead of `group_wait`. So that one is not on time either.
+
+use std::time::Duration;
+
+use super::ended::EndedFiring;
+use super::inhibitions::Inhibitions;
+use super::state::{Exposure, Hold, LateStep, Unseen};
+use crate::engine::forwarding::ledger::Ledger;
+use crate::engine::forwarding::ledger::progress::Progress;
+use crate::engine::forwarding::ledger::state::DestinationState;
+use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::ends::Audience;
+use crate::model::{Alert, AlertId, Change, ChangeOutcome, Destination, ForwardOutcome, Timestamp};
+
+impl Ledger {
+    /// Follows a new firing that has been `due_since` then. An earlier one that is kept or late is not
+    /// lost, because the new one takes its place.
+    pub(in crate::engine::forwarding) fn track_firing(
+        &mut self,
+        slot: AlertSlot,
+        due_since: Option<Timestamp>,
+    ) {
+        let is_on_time =
+            |it: &&DestinationState| it.exposure(slot).is_some_and(Exposure::is_on_time);
+        let on_time = self.destinations.iter().filter(is_on_time);
+        let on_time = Vec::from_iter(on_time.map(|state| state.destination.set));
+
+        for state in &mut self.destinations {
+            let was_kept = state.kept.remove(&slot).is_some();
+            let earlier = state.unseen.remove(&slot);
+            let late = earlier.filter(|_| !on_time.contains(&state.destination.set));
+            if late.is_some() || was_kept {
+                state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
+            }
+
+            let Some(due_since) = due_since else { continue };
+            let late = late.filter(|_| !was_kept);
+            let until = late.and_then(|it| it.exposure.until());
+            let exposure = until.map_or(Exposure::Unsent, |until| Exposure::Delayed { until });
+            let fired_at = late.map_or(due_since, |it| it.fired_at);
+            state.unseen.insert(slot, Unseen { fired_at, exposure });
+        }
+    }
+
+    /// `stored` has resolved this `firing`, or has given it an earlier end.
+    pub(in crate::engine::forwarding) fn end_firing(
+        &mut self,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+        firing: &Alert,
+    ) {
+        if self.destinations.is_empty() {
+            return;
+        }
+
+        let unseen = self.destinations.iter().filter_map(|state| state.unseen.get(&slot));
+        let fired_at = unseen.map(|it| it.fired_at).min();
+        let mut ended =
+            EndedFiring::new(firing, fired_at.unwrap_or(firing.starts_at), &stored.alert);
+        if fired_at.is_some() && stored.phase == Change::Resolved {
+            ended = ended.with_text(firing, &stored.alert);
+        }
+        self.ended.insert(stored.id, ended);
+    }
+
+    /// Ends the firings that the process has had for long enough. It was still `running_at` that time.
+    pub(super) fn finish_seen(
+        &self,
+        index: usize,
+        running_at: Timestamp,
+        alerts: &Alerts,
+    ) -> LateStep {
+        let state = &self.destinations[index];
+        let seen = state.unseen.iter().filter_map(|(slot, Unseen { exposure, .. })| {
+            let (until, stored) = (exposure.until()?, alerts.at(*slot)?);
+            // An event that was on time is owed nothing after its end, even if no flush came before.
+            let has_end =
+                exposure.is_on_time() && stored.is_event() && stored.phase == Change::Firing;
+            let end = if has_end { stored.end(Audience::Sender) } else { Timestamp::MAX };
+            (until.min(end) <= running_at).then_some(stored.id)
+        });
+        LateStep::Finish(state.destination.clone(), seen.collect())
+    }
+
+    /// An Alertmanager has restarted. Returns true if that changes what it is owed.
+    pub(in crate::engine) fn lose_changes(&mut self, now: Timestamp, at: &Destination) -> bool {
+        let Some(index) = self.index_of(at) else { return false };
+        let state = &mut self.destinations[index];
+        let mut has_lost_firing = state.lose_kept();
+        for unseen in state.unseen.values_mut() {
+            has_lost_firing |= unseen.exposure != Exposure::Unsent;
+            unseen.exposure = Exposure::Unsent;
+        }
+
+        let has_lost_end = state.lose_ends();
+        if has_lost_firing {
+            state.failed_at = now;
+            let set = state.destination.set;
+            self.renew_events(set);
+        }
+        has_lost_firing || has_lost_end
+    }
+
+    /// After an outage, the holds that were running begin again, because the Alertmanager may have been
+    /// frozen.
+    pub(super) fn restart_holds(
+        &mut self,
+        now: Timestamp,
+        index: usize,
+        alerts: &Alerts,
+    ) -> Option<LateStep> {
+        let began_at = self.destinations[index].outage_since.take()?;
+        self.destinations[index].ends.retain(|_, it| it.hold().is_some());
+
+        let state = &self.destinations[index];
+        let running = state.unseen.iter().filter(|(_, it)| it.exposure.until() > Some(began_at));
+        let restarted = running.filter_map(|(slot, unseen)| {
+            let stored = alerts.at(*slot)?;
+            let exposure = match unseen.exposure.hold() {
+                Some(hold) => {
+                    Exposure::Holding { until: state.flushed_by(now, hold.length()), hold }
+                }
+                None => self.exposure_from(now, state, unseen, stored)?,
+            };
+            Some((stored.id, exposure))
+        });
+        Some(LateStep::Set(state.destination.clone(), restarted.collect()))
+    }
+
+    /// What the forwarder's outcomes mean for the unseen firings. The first acceptance of a late one
+    /// becomes [`ChangeOutcome::DeliveredLate`].
+    pub(in crate::engine) fn follow_firings(
+        &self,
+        now: Timestamp,
+        destination: &Destination,
+        outcomes: &mut [ForwardOutcome],
+        notifies: bool,
+        alerts: &Alerts,
+    ) -> Vec<LateStep> {
+        let Some(index) = self.index_of(destination) else { return Vec::new() };
+        let state = &self.destinations[index];
+        if state.unseen.is_empty() {
+            return Vec::new();
+        }
+
+        let mut inhibitions = Inhibitions::new(self.routing(destination.set), state, alerts, now);
+        let (mut exposed, mut given_up, mut finished) = (Vec::new(), Vec::new(), Vec::new());
+        for ForwardOutcome { id, sequence, change, outcome } in outcomes {
+            let Some(slot) = alerts.slot_of_id(*id) else { continue };
+            let Some((unseen, stored)) = state.unseen.get(&slot).zip(alerts.at(slot)) else {
+                continue;
+            };
+
+            // The alert may have changed during the request.
+            let was_resolve = (*sequence >= stored.changed) == (stored.phase == Change::Resolved)
+                && *change != Some(Change::Firing);
+            match (outcome.is_delivered(), was_resolve, unseen.exposure) {
+                (_, true, _) if stored.phase == Change::Firing => {}
+                (true, true, Exposure::OnTime { .. }) => finished.push(*id),
+                (false, ..) | (true, true, _) => given_up.push(*id),
+                // A tocsin whose Alertmanagers are down tracks the firing itself.
+                (true, false, _) if !notifies => finished.push(*id),
+                (true, false, Exposure::Owed(hold)) => {
+                    *outcome = ChangeOutcome::DeliveredLate;
+                    let until = state.flushed_by(now, hold.length());
+                    exposed.push((*id, Exposure::Holding { until, hold }));
+                }
+                // It must not mute its targets for a whole hold, if it ends soon after a restart.
+                (true, false, Exposure::Unsent)
+                    if inhibitions.is_flushed_on_receipt(slot, stored) =>
+                {
+                    exposed
+                        .push((*id, Exposure::Delayed { until: now + Hold::Inhibitor.length() }));
+                }
+                (true, false, Exposure::Unsent) => {
+                    match self.exposure_from(now, state, unseen, stored) {
+                        Some(exposure) => exposed.push((*id, exposure)),
+                        None => finished.push(*id),
+                    }
+                }
+                (true, false, _) => {}
+            }
+        }
+
+        let at = || state.destination.clone();
+        vec![
+            LateStep::Set(at(), exposed),
+            LateStep::GiveUp(at(), given_up),
+            LateStep::Finish(at(), finished),
+        ]
+    }
+
+    /// The exposure of a firing that is accepted `now`. `None` if it reaches no integration.
+    fn exposure_from(
+        &self,
+        now: Timestamp,
+        state: &DestinationState,
+        unseen: &Unseen,
+        stored: &StoredAlert,
+    ) -> Option<Exposure> {
+        let hold = self.routing(state.destination.set).timers(&stored.alert.labels)?.hold;
+        let length = if stored.is_open_ended() { hold.min(stored.validity()) } else { hold };
+        let until = state.flushed_by(now, length);
+        let is_on_time = state.is_prompt(now, unseen.fired_at, hold) && state.dispatches_at <= now;
+        Some(if is_on_time { Exposure::OnTime { until } } else { Exposure::Delayed { until } })
+    }
+
+    /// Gives up the firings that ended over `max_age` ago, and forgets what nothing needs of an ended one.
+    pub(in crate::engine::forwarding) fn expire_firings(
+        &mut self,
+        alerts: &Alerts,
+        max_age: Duration,
+        now: Timestamp,
+    ) {
+        for index in 0..self.destinations.len() {
+            let mut all = std::mem::take(&mut self.destinations[index].unseen);
+            all.retain(|slot, _| {
+                let is_recent =
+                    |it| self.end_of(now, *slot, it).is_none_or(|at| now.since(at) < max_age);
+                alerts.at(*slot).is_some_and(is_recent)
+            });
+            self.destinations[index].unseen = all;
+        }
+
+        let ended = Vec::from_iter(self.ended.all().iter().map(|(id, it)| (*id, it.valid_until)));
+        for (id, valid_until) in ended {
+            match alerts.slot_of_id(id) {
+                Some(slot) if self.is_unseen(slot) => {}
+                Some(slot) if now < valid_until || self.may_be_open(slot) => {
+                    self.ended.drop_text(id)
+                }
+                _ => drop(self.ended.remove(id)),
+            }
+        }
+    }
+
+    /// Returns true if the alert's firing is unseen at any destination.
+    pub(in crate::engine::forwarding) fn is_unseen(&self, slot: AlertSlot) -> bool {
+        self.destinations.iter().any(|state| state.unseen.contains_key(&slot))
+    }
+
+    /// Applies a step, as it is decided or replayed. Returns false if it is empty.
+    pub(in crate::engine) fn apply_late(
+        &mut self,
+        now: Timestamp,
+        step: &LateStep,
+        alerts: &Alerts,
+    ) -> bool {
+        match step {
+            LateStep::Switch(is_on) => {
+                self.tracks_since = is_on.then_some(now);
+                self.destinations.iter_mut().for_each(|state| state.unseen.clear());
+                true
+            }
+            LateStep::Set(at, exposed) => {
+                let Some(index) = self.index_of(at) else { return false };
+                let state = &mut self.destinations[index];
+                for (id, exposure) in exposed {
+                    if let Some(slot) = alerts.slot_of_id(*id) {
+                        state.expose(slot, *exposure);
+                    }
+                }
+                !exposed.is_empty()
+            }
+            LateStep::GiveUp(at, ids) => self.forgive(ids, alerts, |it| it == at),
+            LateStep::Finish(at, ids) => self.forgive(ids, alerts, |it| it.set == at.set),
+            LateStep::Withdraw(ids) => {
+                for slot in ids.iter().filter_map(|id| alerts.slot_of_id(*id)) {
+                    for state in &mut self.destinations {
+                        state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
+                    }
+                }
+                self.forgive(ids, alerts, |_| true)
+            }
+            LateStep::Lost(at, ids) => self.update_ends(at, ids, alerts, Progress::lose),
+            LateStep::Regained(at, ids) => self.update_ends(at, ids, alerts, Progress::regain),
+            LateStep::Closed(at, ids) => self.update_ends(at, ids, alerts, Progress::close),
+        }
+    }
+
+    /// These firings are not delivered late to the selected destinations.
+    fn forgive(
+        &mut self,
+        ids: &[AlertId],
+        alerts: &Alerts,
+        at: impl Fn(&Destination) -> bool,
+    ) -> bool {
+        for (id, slot) in ids.iter().filter_map(|id| Some((*id, alerts.slot_of_id(*id)?))) {
+            for state in self.destinations.iter_mut().filter(|state| at(&state.destination)) {
+                state.unseen.remove(&slot);
+            }
+            if self.ended.bytes() > 0 && !self.is_unseen(slot) {
+                self.ended.drop_text(id);
+            }
+        }
+        !ids.is_empty()
+    }
+}
+
+impl DestinationState {
+    pub(super) fn exposure(&self, slot: AlertSlot) -> Option<Exposure> {
+        self.unseen.get(&slot).map(|it| it.exposure)
+    }
+
+    /// One that the Alertmanager already has is sent again, with its mark and its new `endsAt`.
+    pub(in crate::engine::forwarding) fn expose(&mut self, slot: AlertSlot, exposure: Exposure) {
+        let Some(unseen) = self.unseen.get_mut(&slot) else { return };
+        let was_shown = std::mem::replace(&mut unseen.exposure, exposure).until().is_some();
+        if was_shown && exposure.hold().is_some() {
+            self.progress_mut(slot).mark_unsent();
+        }
+    }
+
+    /// When a change that it accepts `now` has had this hold.
+    pub(super) fn flushed_by(&self, now: Timestamp, hold: Duration) -> Timestamp {
+        now.max(self.dispatches_at) + hold
+    }
+}

@@ -1,0 +1,24 @@
+//! Follows each firing and each resolve until an Alertmanager has had the chance to notify it.
+//!
+//! That an Alertmanager has accepted a change does not mean that it has notified anyone. It may stop
+//! before the group's next flush, or the alert may end before then. So a change is owed until one
+//! process has had it for a *hold*, within which Alertmanager flushes any group.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | Which states are there? | `state` |
+//! | Which firings are followed? | `tracking` |
+//! | What do pushes, responses and restarts do to a firing? | `firings` |
+//! | Is a firing that has ended still worth a page? | `review`, `inhibitions` |
+//! | What is sent for it, and when? | `sending` |
+//! | When is a resolve repeated, resent or invented? | `resolves` |
+//! | What is left of a firing after its resolve? | `ended` |
+
+pub(crate) mod ended;
+mod firings;
+mod inhibitions;
+mod resolves;
+mod review;
+pub(super) mod sending;
+pub(crate) mod state;
+mod tracking;

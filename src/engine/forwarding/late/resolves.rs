@@ -1,0 +1,319 @@
+//! Owes each Alertmanager the end of a firing, until a process has had that end for a flush.
+//!
+//! Suppose that Alertmanager accepts a resolve, and restarts before the group's next flush. Its log
+//! still lists the alert as firing. The incident stays open, and the next firing passes for a repeat,
+//! which pages no one. The same happens if it loses an alert that would have timed out there.
+//!
+//! So an incident is *open* at each replica from the firing on, for up to a day after its end. While
+//! the replica has *lost* the alert, it is due a resolve. A timeout gets one only once the alert has
+//! evidently ended. Otherwise the replica has the end, in one of these states:
+//!
+//! | From | When | To |
+//! |---|---|---|
+//! | | A review finds that it has the end | `OnTime` |
+//! | `OnTime` | A repeat is sent | `Delayed` |
+//! | any | A late inhibitor mutes it, so that Alertmanager drops it | `Holding` |
+//! | `Holding` | `until` passes | Lost |
+//! | `OnTime`, `Delayed` | The same process responds after `until` | Closed |
+//!
+//! These are not stored, so a restart of tocsin restarts their holds.
+//!
+//! A resolve is *repeated* once a minute unless its sender does that, because a frozen Alertmanager
+//! may apply an old firing last. The forwarder sends a repeat only if that firing is listed. A needless
+//! one would keep the group alive, and so delay the next page until `group_interval`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::inhibitions::Muting;
+use super::state::{Exposure, Hold, LateStep};
+use crate::engine::backup::need::timeouts::Timeouts;
+use crate::engine::forwarding::ledger::Ledger;
+use crate::engine::forwarding::ledger::progress::Progress;
+use crate::engine::forwarding::ledger::state::DestinationState;
+use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
+use crate::engine::store::ends::Audience;
+use crate::model::{
+    Accepted, Alert, AlertId, Change, ChangeOutcome, Contact, Destination, FiringEnd,
+    ForwardOutcome, RESEND_TIME, Resolve, Suppression, Timestamp, Timing,
+};
+
+/// Reviews come about every 30s, so this is every other one.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(50);
+/// Each hold includes a repeat.
+const MIN_HOLD: Duration = Duration::from_secs(90);
+/// How far an Alertmanager's clock may be behind. It takes a resolve that ends in its future for a
+/// firing, and keeps the later end. No sender repeats an event's resolve, so that one is dated back.
+const MAX_CLOCK_LAG: Duration = Duration::from_mins(1);
+
+impl Ledger {
+    /// Marks the resolves that are due again, and closes the incidents that need no more.
+    pub(super) fn review_ends(
+        &mut self,
+        now: Timestamp,
+        index: usize,
+        to: &Contact,
+        muting: &Muting,
+        (alerts, timeouts): (&Alerts, &Timeouts),
+    ) -> Vec<LateStep> {
+        let (state, routing) = (&self.destinations[index], self.routing(to.destination.set));
+        let ended =
+            alerts.slots().filter(|(slot, stored)| self.is_owed_end(now, state, *slot, stored));
+        let ended = Vec::from_iter(
+            ended.map(|(slot, stored)| (slot, stored, muting.until(routing, &stored.alert.labels))),
+        );
+        let until = state.flushed_by(now, routing.longest_hold());
+        // Until an outage has been reviewed, it may hide a restart.
+        let is_in_doubt = state.is_failing || state.outage_since.is_some();
+        let running_at = if is_in_doubt { Timestamp::ZERO } else { to.running_at.min(now) };
+        let is_repeat_due = !to.is_away && now >= state.repeated_at + REPEAT_INTERVAL;
+
+        let (state, mut lost, mut closed) = (&mut self.destinations[index], Vec::new(), Vec::new());
+        if is_repeat_due {
+            state.repeated_at = now;
+        }
+        for (slot, stored, muted_until) in ended {
+            let (progress, exposure) = (state.progress(slot), state.ends.get(&slot).copied());
+            match (muted_until, exposure) {
+                _ if stored.origin == Origin::Switch => closed.push(stored.id),
+                (Some(until), _) => {
+                    state.ends.insert(slot, Exposure::Holding { until, hold: Hold::Inhibitor });
+                }
+                (_, Some(Exposure::Holding { until, .. })) => {
+                    lost.extend((until <= now).then_some(stored.id))
+                }
+                _ if progress.is_lost() => {
+                    if may_resolve(now, to, stored, timeouts) {
+                        state.progress_mut(slot).set_resolve_due(true);
+                    }
+                }
+                (_, None) => {
+                    // Only by then is it known that a rule engine does not repeat it.
+                    let wait = if stored.is_event() { Duration::ZERO } else { RESEND_TIME };
+                    let until = until.max(now + wait + MIN_HOLD);
+                    state.ends.insert(slot, Exposure::OnTime { until });
+                }
+                _ if progress.is_resolve_due() => {}
+                (_, Some(exposure)) if exposure.until() <= Some(running_at) => {
+                    closed.push(stored.id)
+                }
+                _ if is_repeat_due
+                    && needs_repeat(now, stored)
+                    && self.ended.get(stored.id).is_some() =>
+                {
+                    state.progress_mut(slot).set_resolve_due(true);
+                }
+                _ => {}
+            }
+        }
+
+        let at = || to.destination.clone();
+        vec![LateStep::Lost(at(), lost), LateStep::Closed(at(), closed)]
+    }
+
+    /// Returns true if the incident may be open, and nothing but its end is left to deliver.
+    fn is_owed_end(
+        &self,
+        now: Timestamp,
+        state: &DestinationState,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+    ) -> bool {
+        let progress = state.progress(slot);
+        let has_firing = |it: &DestinationState| it.keeps(slot) || it.unseen.contains_key(&slot);
+        progress.is_open()
+            && !stored.fires(Audience::Alertmanagers, now)
+            && !progress.has_pending_change()
+            && !has_firing(state)
+            && (stored.phase == Change::Resolved
+                || !self.of_entry(state.destination.set).any(has_firing))
+    }
+
+    /// What the forwarder's outcomes mean for the open incidents.
+    pub(in crate::engine) fn follow_ends(
+        &mut self,
+        now: Timestamp,
+        destination: &Destination,
+        outcomes: &[ForwardOutcome],
+        alerts: &Alerts,
+    ) -> Vec<LateStep> {
+        let Some(index) = self.index_of(destination) else { return Vec::new() };
+        let (mut regained, mut closed, mut repeated) = (Vec::new(), Vec::new(), Vec::new());
+        let state = &self.destinations[index];
+        for ForwardOutcome { id, sequence, change, outcome } in outcomes {
+            let Some(slot) = alerts.slot_of_id(*id) else { continue };
+            let Some(stored) = alerts.at(slot).filter(|it| *sequence >= it.newest) else {
+                continue;
+            };
+            let (progress, was_resolve) = (state.progress(slot), state.sends_resolve(slot, stored));
+            let was_late =
+                *change == Some(Change::Firing) && !stored.fires(Audience::Alertmanagers, now);
+            match outcome {
+                _ if was_late || !progress.is_open() => {}
+                // What has superseded it may be tocsin's own event without `endsAt`, so the hold applies.
+                ChangeOutcome::Delivered | ChangeOutcome::Superseded if progress.is_lost() => {
+                    regained.push(*id)
+                }
+                ChangeOutcome::Delivered if progress.is_resolve_due() => repeated.push(slot),
+                ChangeOutcome::Delivered
+                | ChangeOutcome::Superseded
+                | ChangeOutcome::Suppressed(Suppression::NothingNew) => {}
+                // It is rejected or dropped.
+                _ => closed.extend(was_resolve.then_some(*id)),
+            }
+        }
+
+        for slot in repeated {
+            let until = now + self.routing(destination.set).longest_hold().max(MIN_HOLD);
+            if let Some(exposure @ Exposure::OnTime { .. }) =
+                self.destinations[index].ends.get_mut(&slot)
+            {
+                *exposure = Exposure::Delayed { until };
+            }
+        }
+        let at = || self.destinations[index].destination.clone();
+        vec![LateStep::Regained(at(), regained), LateStep::Closed(at(), closed)]
+    }
+
+    /// Returns false if there is nothing to update.
+    pub(super) fn update_ends(
+        &mut self,
+        at: &Destination,
+        ids: &[AlertId],
+        alerts: &Alerts,
+        update: fn(&mut Progress),
+    ) -> bool {
+        let Some(index) = self.index_of(at) else { return false };
+        let state = &mut self.destinations[index];
+        for slot in ids.iter().filter_map(|id| alerts.slot_of_id(*id)) {
+            update(state.progress_mut(slot));
+            // One that is muted needs its resolve again in any case.
+            if !(state.progress(slot).has_end()
+                && matches!(state.ends.get(&slot), Some(Exposure::Holding { .. })))
+            {
+                state.ends.remove(&slot);
+            }
+        }
+        !ids.is_empty()
+    }
+
+    /// Returns true if any Alertmanager may still be owed the alert's end.
+    pub(in crate::engine) fn may_be_open(&self, slot: AlertSlot) -> bool {
+        self.destinations.iter().any(|state| state.progress(slot).is_open())
+    }
+
+    /// Gives up the ends that are older than `max_age`.
+    pub(in crate::engine::forwarding) fn expire_ends(
+        &mut self,
+        alerts: &Alerts,
+        max_age: Duration,
+        now: Timestamp,
+    ) {
+        for (slot, _) in alerts.slots().filter(|(_, it)| now.since(it.resolved_at()) >= max_age) {
+            for state in &mut self.destinations {
+                if !state.is_pending(slot) && !state.keeps(slot) {
+                    state.progress_mut(slot).close();
+                    state.ends.remove(&slot);
+                }
+            }
+        }
+    }
+
+    /// What tells tocsin's own firing from a newer one in an Alertmanager's list.
+    pub(in crate::engine) fn firing_end(&self, stored: &StoredAlert) -> FiringEnd {
+        let (ended, sent) = (self.ended.get(stored.id), stored.end(Audience::Alertmanagers));
+        let (at, valid_until) = match stored.phase {
+            Change::Resolved => {
+                ended.map_or((sent, Timestamp::ZERO), |it| (it.ended_at, it.valid_until))
+            }
+            Change::Firing => {
+                (stored.end(Audience::Sender), ended.map_or(sent, |it| it.valid_until.max(sent)))
+            }
+        };
+        FiringEnd {
+            at,
+            valid_until,
+            is_event: stored.is_event(),
+            is_only_path: stored.is_only_path,
+        }
+    }
+
+    /// The resolve of an alert that has ended. One that is meant for another tocsin keeps its times.
+    pub(in crate::engine::forwarding) fn resolve_state(
+        &self,
+        stored: &StoredAlert,
+        kind: Resolve,
+        is_for_tocsin: bool,
+    ) -> Accepted {
+        let (mut alert, timing) =
+            (Arc::clone(&stored.alert), Timing::Resolve(kind, self.firing_end(stored)));
+        if stored.phase == Change::Firing || stored.is_event() {
+            let Alert { starts_at, ends_at, timeout, updated_at, .. } = Arc::make_mut(&mut alert);
+            (*updated_at, *timeout) = ((*ends_at).max(*updated_at), false);
+            if stored.is_event() && !is_for_tocsin {
+                *ends_at = (*updated_at - MAX_CLOCK_LAG).min(*ends_at);
+            }
+            *starts_at = (*ends_at).min(*starts_at);
+        }
+        Accepted {
+            id: stored.id,
+            sequence: stored.newest,
+            alert,
+            change: None,
+            path: stored.path.clone(),
+            timing,
+        }
+    }
+}
+
+/// Returns true if a replica that has lost the alert can be sent a resolve.
+fn may_resolve(now: Timestamp, to: &Contact, stored: &StoredAlert, timeouts: &Timeouts) -> bool {
+    if stored.phase == Change::Resolved {
+        return true;
+    }
+
+    // A restarted Alertmanager does not list another sender's alert until that is resent.
+    let is_listed = stored.is_only_path
+        || to.serving_since <= stored.alert.updated_at
+        || to.serving_since + RESEND_TIME <= now;
+    is_listed && !to.is_away && (stored.is_event() || timeouts.is_confirmed(stored.id))
+}
+
+/// Returns true unless a rule engine still repeats the resolve.
+fn needs_repeat(now: Timestamp, stored: &StoredAlert) -> bool {
+    stored.is_event() || now.since(stored.alert.updated_at) > RESEND_TIME
+}
+
+impl DestinationState {
+    /// It has restarted. Returns true if it had an alert whose incident may be open.
+    pub(super) fn lose_ends(&mut self) -> bool {
+        self.ends.clear();
+        let had_any = self.progress.iter().any(|it| it.has_end());
+        self.progress.iter_mut().for_each(Progress::lose);
+        had_any
+    }
+
+    /// Returns true if what it is sent for the alert is a resolve, unless the firing is late.
+    pub(in crate::engine::forwarding) fn sends_resolve(
+        &self,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+    ) -> bool {
+        stored.phase == Change::Resolved || self.progress(slot).is_resolve_due()
+    }
+
+    /// Why it is sent that resolve.
+    pub(in crate::engine::forwarding) fn resolve_kind(
+        &self,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+    ) -> Resolve {
+        let progress = self.progress(slot);
+        match stored.phase {
+            Change::Resolved if progress.has_something_to_send() => Resolve::Pushed,
+            _ if !progress.is_lost() => Resolve::Repeated,
+            Change::Resolved => Resolve::Resent,
+            Change::Firing => Resolve::Invented,
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! Decides whether a firing that has ended unseen is sent, and for how long.
+//!
+//! It is given up only if a healthy Alertmanager would certainly not have notified it: it was shorter
+//! than `group_wait`, reaches no integration, or was muted throughout. The forwarder checks the
+//! silences.
+//!
+//! A late alert that inhibits others mutes them during its hold, although it has ended. So it is shown
+//! briefly if its flush is certain. Otherwise the live targets are flushed first, and all that it
+//! mutes stays owed until a flush after its hold.
+
+use std::time::Duration;
+
+use super::inhibitions::{Inhibitions, Muting, Targets};
+use super::state::{Exposure, Hold, LateStep};
+use crate::engine::engine::Engine;
+use crate::engine::forwarding::ledger::Ledger;
+use crate::engine::forwarding::ledger::state::DestinationState;
+use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::timeout_grace::DEFAULT_GRACE;
+use crate::model::{Change, Contact, Timestamp};
+
+/// How long after its hold a late inhibitor's resolve may take.
+const RESOLVE_TIME: Duration = Duration::from_secs(10);
+/// How long after its return an Alertmanager may take to get the live alerts.
+const REFILL_TIME: Duration = Duration::from_secs(90);
+/// Two late alerts that inhibit each other would postpone each other forever.
+const MAX_CHAINED_HOLDS: u32 = 3;
+
+enum Verdict {
+    /// This needs no word from the Alertmanager.
+    TooShort,
+    GiveUp,
+    Wait,
+    Show(Hold),
+}
+
+impl Engine {
+    /// Reviews what an Alertmanager is owed.
+    pub(in crate::engine::forwarding) fn review_late(&mut self, now: Timestamp, to: &Contact) {
+        let Some(index) = self.ledger.index_of(&to.destination) else { return };
+        self.ledger.destinations[index].dispatches_at = to.dispatches_at;
+        // Until it accepts a request and serves its status, its configuration may be unknown.
+        let is_known =
+            !to.is_away && !to.is_unidentified && !self.ledger.destinations[index].is_failing;
+
+        // A replay fires the timers before it applies a record.
+        self.poll(now);
+        if is_known {
+            let restarted = self.ledger.restart_holds(now, index, &self.alerts);
+            self.record_late(now, Vec::from_iter(restarted));
+            let seen = self.ledger.finish_seen(index, to.running_at.min(now), &self.alerts);
+            self.record_late(now, vec![seen]);
+        }
+        let steps = self.ledger.review_firings(now, index, is_known, &self.alerts);
+        self.record_late(now, steps);
+
+        let muting = self.ledger.muting(now, index, &self.alerts);
+        let steps = self.ledger.postpone_muted(index, &muting, &self.alerts);
+        self.record_late(now, steps);
+        let timeouts = &self.delivery.timeouts;
+        let steps = self.ledger.review_ends(now, index, to, &muting, (&self.alerts, timeouts));
+        self.record_late(now, steps);
+    }
+}
+
+impl Ledger {
+    fn review_firings(
+        &self,
+        now: Timestamp,
+        index: usize,
+        is_known: bool,
+        alerts: &Alerts,
+    ) -> Vec<LateStep> {
+        let state = &self.destinations[index];
+        let mut inhibitions =
+            Inhibitions::new(self.routing(state.destination.set), state, alerts, now);
+
+        let (mut changed, mut given_up) = (Vec::new(), Vec::new());
+        for (&slot, unseen) in &state.unseen {
+            let Some(stored) = alerts.at(slot) else { continue };
+            let hold = match self.judge(now, index, (slot, stored), &mut inhibitions) {
+                Verdict::TooShort => {
+                    given_up.push(stored.id);
+                    continue;
+                }
+                _ if !is_known => continue,
+                Verdict::Show(hold) if unseen.exposure.hold() != Some(hold) => hold,
+                Verdict::Show(_) | Verdict::Wait => continue,
+                Verdict::GiveUp => {
+                    given_up.push(stored.id);
+                    continue;
+                }
+            };
+
+            let latest = state.flushed_by(now, hold.length());
+            let holding = |until: Timestamp| Exposure::Holding { until: until.min(latest), hold };
+            changed
+                .push((stored.id, unseen.exposure.until().map_or(Exposure::Owed(hold), holding)));
+        }
+
+        let at = || state.destination.clone();
+        vec![LateStep::Finish(at(), given_up), LateStep::Set(at(), changed)]
+    }
+
+    fn judge(
+        &self,
+        now: Timestamp,
+        index: usize,
+        (slot, stored): (AlertSlot, &StoredAlert),
+        inhibitions: &mut Inhibitions<'_>,
+    ) -> Verdict {
+        let Some((unseen, end)) = self.ended_late(now, index, slot, stored) else {
+            return Verdict::Wait;
+        };
+        let (state, labels) = (&self.destinations[index], &stored.alert.labels);
+        let routing = self.routing(state.destination.set);
+        let Some(timers) = routing.timers(labels) else { return Verdict::GiveUp };
+        let is_new = unseen.exposure.hold().is_none();
+        if is_new && self.is_too_short(now, index, stored, unseen.fired_at..end) {
+            return Verdict::TooShort;
+        }
+
+        let first_flush = unseen.fired_at + timers.wait;
+        let is_needless = is_new
+            && ((stored.alert.may_feed_switch() && !routing.is_inhibitor(labels))
+                || routing.mutes_by_time(labels, unseen.fired_at, end)
+                || inhibitions.covers(labels, first_flush, first_flush.max(end - timers.wait)));
+        if is_needless {
+            return Verdict::GiveUp;
+        }
+
+        let targets = inhibitions.targets_of(labels);
+        // A process that has run throughout got the older targets before the inhibitor began.
+        let goes_first = |target_fired_at: Timestamp| {
+            unseen.exposure == Exposure::Unsent
+                && (state.progress(slot).is_lost() || target_fired_at >= unseen.fired_at)
+                && now < state.failed_at.max(end) + REFILL_TIME + timers.hold
+        };
+        match targets {
+            // Its rule may be pending. If it timed out again before the next push, its incident would close.
+            Targets::None if stored.has_timed_out_rule() => {
+                Verdict::Show(Hold::Flush(timers.hold.max(DEFAULT_GRACE)))
+            }
+            Targets::None => Verdict::Show(Hold::Flush(timers.hold)),
+            _ if inhibitions.flushes_at_once(slot, labels) => Verdict::Show(Hold::Inhibitor),
+            Targets::LiveAndUnseen(fired_at) if goes_first(fired_at) => Verdict::Wait,
+            Targets::Some | Targets::LiveAndUnseen(_) => Verdict::Show(Hold::Flush(timers.hold)),
+        }
+    }
+
+    /// Until when the inhibitors that have ended mute their targets.
+    fn muting(&self, now: Timestamp, index: usize, alerts: &Alerts) -> Muting {
+        let own = &self.destinations[index];
+        let (routing, mut muting) = (self.routing(own.destination.set), Muting::default());
+        for state in self.of_entry(own.destination.set) {
+            for (&slot, unseen) in &state.unseen {
+                let Exposure::Holding { until, hold: Hold::Flush(hold) } = unseen.exposure else {
+                    continue;
+                };
+                let Some(stored) = alerts.at(slot) else { continue };
+                let ended_at = self.end_of(now, slot, stored).unwrap_or(now);
+                let shown_at = ended_at.max(state.late_at).max(state.failed_at);
+                let limit = state.flushed_by(shown_at, hold * MAX_CHAINED_HOLDS);
+                muting.add(routing, &stored.alert.labels, until.max(now).min(limit) + RESOLVE_TIME);
+            }
+        }
+
+        // The Alertmanager may also have one whose resolve waits, for the gate or for its own hold.
+        // That loses no page while a peer works.
+        let has_hold = |it: &DestinationState| it.gate.reasons(now).next().is_some();
+        let is_shut = has_hold(own)
+            && self.of_entry(own.destination.set).all(|it| it.is_failing || has_hold(it));
+        let gated = alerts.slots().take_while(|_| is_shut);
+        let gated = gated.filter(|(slot, _)| {
+            let progress = own.progress(*slot);
+            progress.is_open() && progress.is_pending(Change::Resolved)
+        });
+        let unsent = own.unseen.iter().filter(|(_, it)| it.exposure == Exposure::Unsent);
+        let unsent = unsent.filter_map(|(slot, _)| Some((*slot, alerts.at(*slot)?)));
+        let waiting = unsent.filter(|(slot, it)| {
+            own.progress(*slot).has_end() && self.ended_late(now, index, *slot, it).is_some()
+        });
+        for (_, stored) in gated.chain(waiting) {
+            muting.add(routing, &stored.alert.labels, now + RESOLVE_TIME);
+        }
+        muting
+    }
+
+    /// Keeps the muted firings owed at the whole entry, so that a late one ends everywhere at once.
+    fn postpone_muted(&self, index: usize, muting: &Muting, alerts: &Alerts) -> Vec<LateStep> {
+        let set = self.destinations[index].destination.set;
+        let routing = self.routing(set);
+        let postponed = |slot: AlertSlot, exposure: Exposure| {
+            let stored = alerts.at(slot)?;
+            let labels = &stored.alert.labels;
+            let until = muting.until(routing, labels)? + routing.timers(labels)?.hold;
+            // The margin keeps each review from moving it again.
+            let later = match exposure.hold() {
+                Some(hold) => Exposure::Holding { until: until + RESOLVE_TIME, hold },
+                None => Exposure::Delayed { until: until + RESOLVE_TIME },
+            };
+            (exposure.until()? < until).then_some((stored.id, later))
+        };
+
+        let states = self.of_entry(set).filter(|_| !muting.is_empty());
+        let steps = states.map(|state| {
+            let muted = state.unseen.iter().filter_map(|(slot, it)| postponed(*slot, it.exposure));
+            LateStep::Set(state.destination.clone(), muted.collect())
+        });
+        steps.collect()
+    }
+}

@@ -1,0 +1,65 @@
+//! Which resolves of a request the [gate](super::gate) holds.
+
+use std::time::Duration;
+
+use super::Ledger;
+use super::gate::{FLUSH_MARGIN, MAX_HOLD};
+use crate::engine::store::alerts::{AlertSlot, StoredAlert};
+use crate::model::{GateReason, Held, RESEND_TIME, Sequence, Timestamp};
+
+/// The gate as one request finds it.
+pub(super) struct Passage<'a> {
+    pub(super) ledger: &'a Ledger,
+    pub(super) index: usize,
+    pub(super) now: Timestamp,
+    /// Set if it is shut to all resolves.
+    pub(super) shut: Option<GateReason>,
+    /// The earliest pending firing that the request lacks.
+    pub(super) earliest_firing: Option<Sequence>,
+}
+
+impl Passage<'_> {
+    /// Why this state waits, if it does.
+    pub(super) fn holds(&self, slot: AlertSlot, stored: &StoredAlert) -> Option<GateReason> {
+        let (state, now) = (&self.ledger.destinations[self.index], self.now);
+        if !state.sends_resolve(slot, stored) {
+            return None;
+        }
+
+        let is_stale = state.gate.is_stale(stored) && state.gate.has(GateReason::OtherSenders, now);
+        let overtakes = self.earliest_firing.is_some_and(|firing| firing < stored.changed)
+            && now < stored.resolved_at() + MAX_HOLD;
+        let is_released = |reason| reason == GateReason::Restart && self.is_overdue(slot, stored);
+        (state.gate.awaits(now).filter(|it| self.lacks_group(stored) && !is_released(*it)))
+            .or(self.shut)
+            .or_else(|| is_stale.then_some(GateReason::OtherSenders))
+            .or_else(|| overtakes.then_some(GateReason::Backlog))
+    }
+
+    /// Returns true if an awaited alert may share a group with this one.
+    fn lacks_group(&self, resolve: &StoredAlert) -> bool {
+        let state = &self.ledger.destinations[self.index];
+        state.gate.groups.as_ref().is_none_or(|awaited| {
+            let mut own = self.ledger.routing(state.destination.set).groups(&resolve.alert.labels);
+            own.any(|key| awaited.contains_key(&key))
+        })
+    }
+
+    /// Returns true if the replica has long had a firing whose resolve a peer has accepted.
+    fn is_overdue(&self, slot: AlertSlot, resolve: &StoredAlert) -> bool {
+        let state = &self.ledger.destinations[self.index];
+        self.now + FLUSH_MARGIN >= resolve.resolved_at() + RESEND_TIME
+            && state.is_pending(slot)
+            && state.progress(slot).has_end()
+            && self.ledger.of_entry(state.destination.set).any(|peer| peer.has_accepted(slot))
+    }
+
+    /// What the forwarder is told, if a resolve is `held` or a hold is running.
+    pub(super) fn report(&self, held: Option<GateReason>, interval: Duration) -> Option<Held> {
+        let running = || self.ledger.destinations[self.index].gate.reasons(self.now);
+        Some(Held {
+            reason: running().map(|(reason, _)| reason).chain(held).min()?,
+            check_after: running().map(|it| it.1.since(self.now)).fold(interval, Duration::min),
+        })
+    }
+}
