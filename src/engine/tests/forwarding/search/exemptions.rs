@@ -47,6 +47,18 @@ pub(super) fn cause_of(finding: &Finding<'_>) -> Option<Cause> {
 }
 
 impl Cause {
+    /// Otherwise a lost page is excused only if direct pushes lose it too.
+    fn may_spare_direct_pushes(self, story: &Story<'_>, firing: &Range<u64>) -> bool {
+        match self {
+            Self::TocsinDown | Self::ShiftedMute | Self::GraceMutes => true,
+            // A few seconds decide whether it meets its flush.
+            Self::ShortWithBackup => firing.end - firing.start <= MINUTE,
+            // The pager has lost an earlier resolve.
+            Self::BrokenPager => firing.start >= story.script.ending,
+            _ => false,
+        }
+    }
+
     fn explains(self, Finding { harm, at, story }: &Finding<'_>) -> bool {
         let (setup, source) = (&story.script.setup, story.source);
         let firing = story.firing_before(*at);
@@ -55,17 +67,12 @@ impl Cause {
         let faults =
             || story.faults(firing.start.saturating_sub(story.recovery()), *at.max(&firing.end));
 
-        // The other causes do as much to direct pushes.
-        let is_tocsins_alone =
-            matches!(self, Self::TocsinDown | Self::ShiftedMute | Self::GraceMutes);
-        let window =
-            firing.start..if *at < story.script.ending { story.script.ending } else { u64::MAX };
-        if *harm == Harm::LostPage
-            && is_at_pager
-            && !is_tocsins_alone
-            && story.direct.page_in(&window).is_some()
-        {
-            return false;
+        if *harm == Harm::LostPage && is_at_pager && !self.may_spare_direct_pushes(story, firing) {
+            let ending = story.script.ending;
+            let window = firing.start..if *at < ending { ending } else { u64::MAX };
+            if story.direct.page_in(&window).is_some() {
+                return false;
+            }
         }
 
         match self {
