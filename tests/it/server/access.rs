@@ -196,7 +196,9 @@ async fn a_chain_loses_no_alert_without_the_group() {
     let mut second = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
 
     // The first runs as another user, who may not reach the binary's directory.
-    let first = TocsinBuilder::forwarding_to(&[second.address()]);
+    // The second shows no routes, so a firing that its restart has lost would be late.
+    let first =
+        TocsinBuilder::forwarding_to(&[second.address()]).flag("--alertmanager.late-max-age=0s");
     shell(&format!("chown -R {NOBODY} {}", first.directory().display())).await;
     let as_nobody = format!(
         r#"exec 3<"$1"; shift; exec setpriv --reuid={NOBODY} --regid={NOBODY} --clear-groups /proc/self/fd/3 "$@""#
