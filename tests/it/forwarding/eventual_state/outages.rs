@@ -261,9 +261,7 @@ async fn an_incident_that_was_never_notified_is_counted() {
 #[tokio::test]
 async fn a_storm_of_unnoticed_alerts_shares_its_log_lines() {
     let began = tokio::time::Instant::now();
-    // With late delivery, the next firing takes the place of the missed one.
-    let builder = sidecar(&free_addr().to_string()).flag("--alertmanager.late-max-age=0s");
-    let mut tocsin = builder.start().await;
+    let mut tocsin = sidecar(&free_addr().to_string()).start().await;
     for number in 0..30 {
         let name = format!("Down{number}");
         push(&tocsin, &[fires("shop", &name, 3600.0)]).await;

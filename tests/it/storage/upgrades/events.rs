@@ -1,7 +1,7 @@
 //! Events, in virtual time. An upgrade pages for no old one, and loses no pending one. Each is named
 //! after its state, and some after their number of pushes.
 
-use tocsin::model::{Contact, Destination, Fetch, Refill, Timing};
+use tocsin::model::{Accepted, Change, Contact, Destination, Fetch, Refill, Timing};
 
 use super::virtual_time::{MINUTE, Running, SETTLED, firing, recovered};
 use super::{Fixture, sorted};
@@ -10,15 +10,17 @@ fn alertmanager(running: &Running) -> Destination {
     running.engine.ledger().balances().next().expect("an Alertmanager").0.clone()
 }
 
-/// The firings that the Alertmanager would be sent if it returned now.
+/// The firings and pending resolves that the Alertmanager would be sent if it returned now.
 fn due(running: &mut Running, refill: Refill) -> Vec<String> {
     let (destination, now) = (alertmanager(running), running.now);
     let backlog =
         running.engine.backlog(now, &Contact::steady(&destination, now), Fetch::new(refill, 100));
     let batch =
         running.engine.batch(now, &Contact::steady(&destination, now), &backlog.ids()).states;
-    let firings = batch.iter().filter(|it| !matches!(it.timing, Timing::Resolve(..)));
-    sorted(firings.map(|accepted| accepted.alert.name().to_owned()))
+    let is_pending = |it: &&Accepted| {
+        it.change == Some(Change::Resolved) || !matches!(it.timing, Timing::Resolve(..))
+    };
+    sorted(batch.iter().filter(is_pending).map(|accepted| accepted.alert.name().to_owned()))
 }
 
 /// The alert names in the notifications that start with `prefix`.
