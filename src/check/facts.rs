@@ -276,5 +276,5 @@ async fn sender_findings(
 }
 
 pub(super) fn backup_of(prepared: &PreparedDelivery) -> Option<&Arc<Plan>> {
-    prepared.plan.as_ref().filter(|plan| plan.options().is_backup())
+    prepared.plan.as_ref().filter(|plan| plan.has_backup())
 }

@@ -8,7 +8,7 @@ use super::forwarding::routing::Routing;
 use super::input::{Handled, LateResend};
 use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
-use super::routing::definition::Options;
+use super::routing::plan::Plan;
 use super::store::alerts::{Capacity, HashedAlert, Origin, StoredAlert};
 use super::store::ends::Grace;
 use super::store::eviction::Exhausted;
@@ -138,10 +138,9 @@ impl Engine {
                 && polled.is_sender_of(&new.alert));
 
         // A replacement for Alertmanager and a shadow keep Alertmanager's timeouts.
-        let has_default = match self.delivery.plan.as_ref().map(|plan| plan.options()) {
-            Some(options) if options.has_local_routes() => true,
-            options => is_only_path && options.is_none_or(Options::is_backup),
-        };
+        let plan = self.delivery.plan.as_deref();
+        let has_default = plan.is_some_and(Plan::has_local_routes)
+            || (is_only_path && plan.is_none_or(Plan::has_backup));
         let default =
             (has_default && origins.is_rule_at_first_push(&new.alert)).then_some(DEFAULT_GRACE);
         let grace = self.limits.timeout_grace.or(default).unwrap_or_default();

@@ -51,7 +51,7 @@ pub use backup::pagers::paging::{PROTECTION_LOST, Pages, Paging};
 pub use cluster::Cluster;
 pub use counts::{FailureStreak, IntegrationCounts, LastFailure, PipelineCounts};
 pub use decision::{DecisionReason, FiringDecision};
-pub use dispatch::backup::status::{DeliveryRole, StrandedCounts};
+pub use dispatch::backup::status::{DeliveryActivity, StrandedCounts};
 pub use dispatch::batch::sort_alerts;
 pub use dispatch::local_delivery::{AlertStatus, LocalDelivery};
 pub use dispatch::marker::AlertState;
@@ -74,6 +74,7 @@ pub use report::{
 pub use routing::alertmanager_entry::{EntryDefinition, EntryKey};
 pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, PlanDefinition};
 pub use routing::plan::Plan;
+pub use routing::role::{Mode, Role};
 pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;
 pub use store::alerts::StoredAlert;

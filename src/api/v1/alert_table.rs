@@ -12,7 +12,7 @@ use crate::api::http::cache::ResponseCache;
 use crate::api::http::response::Response;
 use crate::daemon::{ConfirmationSummary, Handle, UpstreamSilences};
 use crate::engine::{
-    LiveAlert, LiveGroup, LiveMember, MuteReason, Paging, StatusView, Target, Withheld,
+    LiveAlert, LiveGroup, LiveMember, Mode, MuteReason, Paging, StatusView, Target, Withheld,
     muted_in_all,
 };
 use crate::model::{
@@ -430,11 +430,9 @@ impl<'a> RowBuilder<'a> {
 
 /// Returns the value of the `notifies` field.
 pub(super) fn who_notifies(live: &StatusView) -> &'static str {
-    match (&live.delivery, live.is_idle) {
-        (None, _) => "alertmanagers",
-        (Some(delivery), _) if delivery.plan().options().shadow => "shadow",
-        (Some(_), true) => "fallback",
-        (Some(_), false) => "tocsin",
+    match live.mode() {
+        Mode::Backup if !live.is_idle => Mode::Always.who(),
+        mode => mode.who(),
     }
 }
 

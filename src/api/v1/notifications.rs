@@ -261,18 +261,16 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         summary.at = summary.at.max(Some(acknowledgement.starts_at));
     }
 
-    let delivery = table.live.delivery.as_ref();
-    let is_backup = delivery.is_some_and(|it| it.plan().options().is_backup());
-    let mut is_forwarded = delivery.is_none() || alert.is_covered;
+    let mut is_forwarded = table.live.delivery.is_none() || alert.is_covered;
     for (group, member, muted) in table.groups(entry) {
-        if let Some(muted) = muted.filter(|_| !alert.is_covered) {
+        if let Some(muted) = muted.filter(|_| !group.leaves(alert)) {
             let summary = count(summaries, LineState::Muted, muted.names.as_str());
             summary.until = summary.until.max(muted.until);
             summary.outside = muted.is_outside;
-        } else if !group.has_integrations() && !alert.is_covered {
+        } else if !group.has_integrations() && !group.leaves(alert) {
             count(summaries, LineState::Nobody, Arc::clone(&group.options.receiver));
         } else {
-            is_forwarded |= add_receiver(summaries, group, alert, member, is_backup);
+            is_forwarded |= add_receiver(summaries, group, alert, member);
         }
     }
     is_forwarded
@@ -285,7 +283,6 @@ fn add_receiver(
     group: &LiveGroup,
     alert: &LiveAlert,
     member: LiveMember,
-    is_backup: bool,
 ) -> bool {
     let statuses = group.statuses(alert, member).map(|(_, status)| match status {
         NotifyStatus::Failed { next, error, .. } => (LineState::Failed, None, next, error),
@@ -295,7 +292,7 @@ fn add_receiver(
         }
         NotifyStatus::Notified { at, next } => (LineState::Notified, at, next, None),
         // The backup's incident is still open.
-        NotifyStatus::NotifiedBefore { at, .. } if is_backup => {
+        NotifyStatus::NotifiedBefore { at, .. } if group.options.role.is_backup() => {
             (LineState::Notified, Some(at), None, None)
         }
         NotifyStatus::NotifiedBefore { next, .. } => (LineState::Pending, None, next, None),

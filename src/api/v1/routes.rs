@@ -13,7 +13,7 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::config::IntakeRules;
 use crate::daemon::Handle;
-use crate::engine::{Paging, Plan, Route};
+use crate::engine::{Mode, Paging, Plan, Route};
 use crate::model::{
     GroupBy, LabelSet, MatchType, Matcher, MatcherMode, format_duration, format_label_set,
 };
@@ -50,7 +50,7 @@ pub(crate) async fn show(
             Some(plan) => routes(plan, routed.cloned(), None),
             None => json!({ "tree": null, "matched": [] }),
         };
-        body["notifies"] = json!(notifies(own));
+        body["notifies"] = json!(Mode::of(own).who());
         body["alertmanagers"] =
             plans.iter().map(|plan| alertmanager_routes(plan, stored.as_ref(), paging)).collect();
         body["answer"] = json!(answer);
@@ -98,7 +98,7 @@ fn stored_labels(
 
 /// Returns false if `own` is a backup's plan, and the alert cannot page.
 fn gets(own: &Plan, labels: &LabelSet, paging: Option<&Paging>) -> bool {
-    !own.options().is_backup() || paging.is_none_or(|paging| paging.of(labels).may_page())
+    !own.has_backup() || paging.is_none_or(|paging| paging.of(labels).may_page())
 }
 
 /// A sentence about the Alertmanagers' receivers, and one about tocsin's.
@@ -121,7 +121,7 @@ fn destinations(labels: &LabelSet, own: Option<&Plan>, paging: Option<&Paging>) 
     let receivers = Vec::from_iter(receivers).join(", ");
     sentences.push(if !gets(own, labels, paging) {
         "The backup does not cover it, because it pages no one.".to_owned()
-    } else if own.options().is_backup() {
+    } else if own.has_backup() {
         format!("The backup covers it: if Alertmanager fails, tocsin routes it to {receivers}.")
     } else {
         format!("tocsin routes it to {receivers}.")
@@ -131,16 +131,6 @@ fn destinations(labels: &LabelSet, own: Option<&Plan>, paging: Option<&Paging>) 
 
 fn discards(plan: &Plan, receiver: &str) -> bool {
     plan.receiver(receiver).is_some_and(|it| it.integrations.is_empty())
-}
-
-/// Says what tocsin's own routes are for. They are a backup's also while it is paging.
-fn notifies(own: Option<&Plan>) -> &'static str {
-    match own.map(Plan::options) {
-        None => "alertmanagers",
-        Some(options) if options.shadow => "shadow",
-        Some(options) if options.is_backup() => "fallback",
-        Some(_) => "tocsin",
-    }
 }
 
 /// Each entry that sends to Alertmanagers with this plan relabels the alert in its own way.

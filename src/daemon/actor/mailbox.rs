@@ -14,7 +14,7 @@ use crate::daemon::telemetry::queues::ForwardingView;
 use crate::daemon::telemetry::stats::{EngineStats, TaskCounters};
 use crate::daemon::watchdogs::{StoppedEngine, Watchdogs};
 use crate::engine::{
-    DeliveryInput, DeliveryRole, DeliveryView, Engine, Input, Report, SilenceError,
+    DeliveryActivity, DeliveryInput, DeliveryView, Engine, Input, Report, SilenceError,
 };
 use crate::history::PushOrigin;
 use crate::journal::{Durability, Position};
@@ -104,7 +104,7 @@ pub(crate) struct EngineHandle {
     /// The active Alertmanagers, as the manager last reported them.
     active: watch::Sender<Vec<Destination>>,
     stopped: watch::Receiver<Vec<StoppedEngine>>,
-    notifying: watch::Receiver<DeliveryRole>,
+    notifying: watch::Receiver<DeliveryActivity>,
     changes: Arc<AtomicU64>,
 }
 
@@ -113,7 +113,7 @@ impl EngineHandle {
     pub(crate) fn new() -> (Self, Mailbox) {
         let (mailbox, commands) = mpsc::channel(MAILBOX_CAPACITY);
         let (publish, stopped) = watch::channel(Vec::new());
-        let (publish_notifying, notifying) = watch::channel(DeliveryRole::default());
+        let (publish_notifying, notifying) = watch::channel(DeliveryActivity::default());
         let changes = Arc::<AtomicU64>::default();
         (
             Self {
@@ -133,7 +133,7 @@ impl EngineHandle {
     }
 
     /// Whether tocsin currently notifies receivers itself.
-    pub(crate) fn notifying(&self) -> DeliveryRole {
+    pub(crate) fn notifying(&self) -> DeliveryActivity {
         *self.notifying.borrow()
     }
 
@@ -261,6 +261,6 @@ impl EngineHandle {
 pub(crate) struct Mailbox {
     pub(crate) commands: mpsc::Receiver<Command>,
     pub(crate) stopped: watch::Sender<Vec<StoppedEngine>>,
-    pub(crate) notifying: watch::Sender<DeliveryRole>,
+    pub(crate) notifying: watch::Sender<DeliveryActivity>,
     pub(crate) changes: Arc<AtomicU64>,
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::Handle;
 use crate::daemon::backup::alertmanagers::logs::Summary;
-use crate::engine::{Paging, Plan};
+use crate::engine::{Mode, Paging, Plan};
 use crate::model::Unreceived;
 use crate::remote::alertmanager::DeliveryStatus;
 
@@ -40,12 +40,6 @@ impl Handle {
     #[must_use]
     pub fn delivery_status(&self) -> DeliveryStatus {
         let plan = self.prepared.borrow().plan.clone();
-        let notifies = match plan.as_ref().map(|plan| plan.options()) {
-            None => "never",
-            Some(options) if options.shadow => "shadow",
-            Some(options) if options.is_backup() => "fallback",
-            Some(_) => "always",
-        };
         let receivers = plan.iter().flat_map(|plan| &plan.definition().receivers);
         let integrations = receivers.map(|receiver| {
             let kinds =
@@ -53,7 +47,7 @@ impl Handle {
             (receiver.name.to_string(), kinds.collect())
         });
         DeliveryStatus {
-            notifies: notifies.to_owned(),
+            notifies: Mode::of(plan.as_deref()).when().to_owned(),
             relabels: self.rules.borrow().changes_labels(),
             integrations: integrations.collect(),
         }

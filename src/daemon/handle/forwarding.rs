@@ -8,7 +8,7 @@ use super::Handle;
 use crate::daemon::backup::alertmanagers::UpstreamStatus;
 use crate::daemon::telemetry::queues::{ClusterMembers, JournalView, Queues};
 use crate::discovery::Failure;
-use crate::engine::{DeliveryRole, PendingChange};
+use crate::engine::{DeliveryActivity, PendingChange};
 use crate::forward::QueueView;
 use crate::model::{LabelSet, Silence};
 
@@ -34,9 +34,9 @@ impl Handle {
     #[must_use]
     pub fn notifying_path(&self, asking: &str) -> Option<String> {
         let notifies = match self.engine.notifying() {
-            DeliveryRole::Always => true,
-            DeliveryRole::Backup => *self.id < *asking || !self.manager.forwards_to(asking),
-            DeliveryRole::Inactive => false,
+            DeliveryActivity::Always => true,
+            DeliveryActivity::Backup => *self.id < *asking || !self.manager.forwards_to(asking),
+            DeliveryActivity::Inactive => false,
         };
         if notifies { Some(self.id.to_string()) } else { self.manager.path_to_notifier(asking) }
     }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::Handle;
 use crate::daemon::JobStatus;
 use crate::daemon::reload::reloader::NO_DELIVERY_WARNING;
-use crate::engine::DeliveryRole;
+use crate::engine::DeliveryActivity;
 use crate::journal::Status;
 use crate::model::{format_duration, printable_line};
 
@@ -73,7 +73,7 @@ impl Handle {
         let silences = self.upstream.warnings().into_iter().chain(unapplied.unwrap_or_default());
         let silences = silences.map(|warning| ("silences".to_owned(), warning));
 
-        let is_active = self.engine.notifying() == DeliveryRole::Backup;
+        let is_active = self.engine.notifying() == DeliveryActivity::Backup;
         let backup = view.backup(is_active).map(|state| ("fallback".to_owned(), state));
 
         let confirmation = self.confirmation();

@@ -11,7 +11,7 @@ use super::Handle;
 use crate::daemon::actor::mailbox::SilenceResult;
 use crate::daemon::backup::alertmanagers::UpstreamSilences;
 use crate::daemon::clock;
-use crate::engine::{DeliveryRole, DeliveryView, SilenceError};
+use crate::engine::{DeliveryActivity, DeliveryView, SilenceError};
 use crate::model::{Silence, SilenceState, printable_line};
 use crate::net::blocking::run_blocking;
 
@@ -78,7 +78,7 @@ impl Handle {
     /// Returns true if only an Alertmanager can edit the silence. Beside local routes, the
     /// Alertmanagers would never hear of the edit.
     fn is_read_only(&self, view: &DeliveryView, silence: &Silence) -> bool {
-        view.plan().options().has_local_routes() && self.belongs_upstream(view, silence)
+        view.plan().has_local_routes() && self.belongs_upstream(view, silence)
     }
 
     /// Returns true if only an Alertmanager can expire the silence.
@@ -91,8 +91,8 @@ impl Handle {
         if view.silences().owners().is_copy(&silence.id) {
             return self.upstream.can_read_silences();
         }
-        self.engine.notifying() == DeliveryRole::Inactive
-            && view.plan().options().is_backup()
+        self.engine.notifying() == DeliveryActivity::Inactive
+            && view.plan().has_backup()
             && self.upstream.edits.original_id(silence, now).is_none()
     }
 

@@ -14,7 +14,7 @@ use crate::daemon::backup::prometheus::{is_implied, unproven_entry};
 use crate::daemon::options::DeliveryMode;
 use crate::daemon::storage::fallback_name;
 use crate::daemon::{Options, clock};
-use crate::engine::{self, EntryDefinition, Plan, PlanDefinition};
+use crate::engine::{self, EntryDefinition, Mode, Plan, PlanDefinition};
 use crate::history::Rules;
 use crate::notify::{Integration, NotifyContext, build_receiver_integrations};
 use crate::template::Zone;
@@ -158,7 +158,7 @@ pub(crate) fn subscribe(
         let switch = Arc::clone(&switch);
         let config = Arc::clone(config);
         let forwards = config.forwards();
-        let is_backup = prepared.plan.as_ref().is_some_and(|plan| plan.options().is_backup());
+        let is_backup = prepared.plan.as_ref().is_some_and(|plan| plan.has_backup());
         Ok(Box::new(move || {
             if let Some(plan) = &prepared.plan {
                 log_delivery_mode(plan.options(), forwards);
@@ -185,7 +185,7 @@ fn prepare(
 ) -> Result<PreparedDelivery, SubscriberError> {
     let mut templates = load_templates(&file.templates)
         .map_err(|error| format!("failed to parse templates: {error}"))?;
-    if definition.options.is_backup() {
+    if definition.options.fallback_name.is_some() {
         templates = templates.with_backup_defaults(&external_url.access)?;
     }
     let context = Arc::new(NotifyContext {
@@ -279,7 +279,7 @@ fn log_unused(config: &Config) {
 impl PreparedDelivery {
     /// See [`DeliverySwitch`].
     fn unproven(&self) -> Result<Option<Self>, SubscriberError> {
-        let is_backup = |plan: &&Arc<Plan>| plan.options().is_backup();
+        let is_backup = |plan: &&Arc<Plan>| plan.has_backup();
         let plan = self.plan.as_ref().filter(is_backup).filter(|_| is_implied(&self.config));
         let Some(plan) = plan else { return Ok(None) };
         let entries = self.config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
@@ -304,8 +304,7 @@ impl PreparedDelivery {
 
     /// Returns true for a backup or a shadow. Cluster peers must not wait for either.
     pub(crate) fn comes_last(&self) -> bool {
-        let options = self.plan.as_ref().map(|plan| plan.options());
-        options.is_some_and(|options| options.shadow || options.is_backup())
+        matches!(Mode::of(self.plan.as_deref()), Mode::Backup | Mode::Shadow)
     }
 
     /// Returns true if notifications are only recorded, not sent.

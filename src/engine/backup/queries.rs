@@ -137,7 +137,7 @@ impl Engine {
     }
 
     pub(in crate::engine) fn has_local_routes(&self) -> bool {
-        self.delivery.plan.as_ref().is_some_and(|plan| plan.options().has_local_routes())
+        self.delivery.plan.as_ref().is_some_and(|plan| plan.has_local_routes())
     }
 
     /// When [`Self::backup_on_timer`] is next due.

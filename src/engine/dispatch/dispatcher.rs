@@ -123,7 +123,7 @@ impl Dispatcher {
             route_id: Arc::clone(&route.id),
             options: Arc::clone(&route.options),
             receiver: Arc::clone(receiver),
-            key: plan.key_of(route, &labels),
+            key: route.options.key(&route.key, &labels),
             labels,
             members: Vec::new(),
             failing: IntegrationSet::EMPTY,

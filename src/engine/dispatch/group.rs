@@ -17,6 +17,7 @@ use crate::engine::mute::silence::Silences;
 use crate::engine::report::GroupOrigin;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::receiver::PlannedReceiver;
+use crate::engine::routing::role::Role;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
@@ -91,16 +92,16 @@ pub struct AggregationGroup {
 
 impl AggregationGroup {
     pub(crate) fn kind(&self) -> GroupKind {
-        match (&self.options.escalation, &self.options.backup) {
+        match (&self.options.escalation, self.role()) {
             (Some(_), _) => GroupKind::Escalation,
-            (None, Some(_)) => GroupKind::Backup,
-            (None, None) => GroupKind::Routed,
+            (None, Role::Backup(_)) => GroupKind::Backup,
+            (None, Role::Standalone | Role::Local(_)) => GroupKind::Routed,
         }
     }
 
-    /// Returns true if its key has the backup's label. An escalation's key may have it too.
-    pub(super) fn has_backup_key(&self) -> bool {
-        self.options.backup.is_some()
+    /// An escalation has the role of its source.
+    pub(crate) fn role(&self) -> &Role {
+        &self.options.role
     }
 
     /// The alerts that are in it although their routes do not lead to it.

@@ -20,7 +20,7 @@ impl LocalDelivery {
         if group.members.iter().any(GroupMember::is_known) {
             return;
         }
-        let key = plan.key_of(route, &group.labels);
+        let key = route.options.key(&route.key, &group.labels);
         if group.key == key {
             return;
         }

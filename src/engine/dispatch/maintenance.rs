@@ -28,7 +28,7 @@ impl LocalDelivery {
     fn renew_backup_entries(&mut self, now: Timestamp, next: Timestamp) {
         let retention = self.options().retention;
         let is_open = |group: &&AggregationGroup| {
-            group.has_backup_key() && group.members.iter().any(GroupMember::is_known)
+            group.role().is_backup() && group.members.iter().any(GroupMember::is_known)
         };
         for group in self.dispatcher.groups().filter(is_open) {
             for (integration, _) in &group.receiver.integrations {

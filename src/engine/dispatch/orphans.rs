@@ -76,12 +76,11 @@ impl LocalDelivery {
                 self.dispatcher.group(self.dispatcher.find(index, &group.labels)?)
             });
             let is_notified = |member: &GroupMember| {
-                member.is_known()
-                    || self.needs.as_ref().is_none_or(|needs| needs.needs_backup(member.id))
+                member.is_known() || !self.is_left_to_alertmanager(member.id)
             };
             // The Alertmanagers share a key that has no backup label, so any firing alert may be
             // in it.
-            let is_shared = !group.has_backup_key();
+            let is_shared = !group.role().is_backup();
             groups
                 .filter(|other| is_shared || other.key == group.key)
                 .flat_map(|other| other.members.iter().map(move |member| (other, member)))

@@ -22,10 +22,11 @@ use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
+use crate::engine::routing::role::Role;
 use crate::engine::routing::route::RouteOptions;
 use crate::model::{Alert, AlertId, Balance, ChangeOutcome, Expiry, Timestamp};
 
-/// Route key, receiver, backup label, and the route's index among those that share them.
+/// Route key, receiver, backup name, and the route's index among those that share them.
 type RouteIdentity = (Arc<str>, Arc<str>, Option<Arc<str>>, usize);
 
 impl LocalDelivery {
@@ -344,7 +345,9 @@ impl LocalDelivery {
 }
 
 fn identity(route_key: &Arc<str>, options: &RouteOptions, number: usize) -> RouteIdentity {
-    (Arc::clone(route_key), Arc::clone(&options.receiver), options.backup.clone(), number)
+    // A local route's groups outlast a change of its name, and keep their keys.
+    let backup = if let Role::Backup(name) = &options.role { Some(Arc::clone(name)) } else { None };
+    (Arc::clone(route_key), Arc::clone(&options.receiver), backup, number)
 }
 
 /// Each route's identity and index.

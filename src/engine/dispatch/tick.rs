@@ -56,7 +56,8 @@ impl LocalDelivery {
 
         // After a startup, flushes wait for the start delay, and the backup's for a first request to
         // each Alertmanager.
-        let held_until = self.needs.as_ref().and_then(BackupNeeds::held_until).unwrap_or_default();
+        let needs = self.dispatcher.group(slot).and_then(|group| self.needs_of(group));
+        let held_until = needs.and_then(BackupNeeds::held_until).unwrap_or_default();
         let held_until = held_until.max(self.grace.started_at + plan.options().start_delay);
         if at < held_until {
             self.dispatcher.schedule(slot, Some(held_until));
@@ -78,6 +79,7 @@ impl LocalDelivery {
     /// Copies the group's alerts for a flush. `None` if there are none.
     fn collect(&mut self, slot: GroupSlot, at: Timestamp) -> Option<FlushBatch> {
         let with_orphans = self.are_orphans_due(slot, at);
+        let is_for_backup = self.needs_of(self.dispatcher.group(slot)?).is_some();
         let (flags, group) = (self.plan.as_ref()?.options(), self.dispatcher.group_mut(slot)?);
         group.has_flushed = true;
         group.flushed_at = at;
@@ -94,7 +96,7 @@ impl LocalDelivery {
 
         // No one else would close an incident that tocsin has opened, so a mute must not drop its
         // resolve.
-        if resolves_when_muted || self.needs.is_some() || flags.resolve_when_muted {
+        if resolves_when_muted || is_for_backup || flags.resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved) {
                 let is_final = |it: &&GroupMember| !alert.restored || it.is_resolved_event();
                 let member = group.member(alert.id).filter(is_final);
@@ -139,6 +141,7 @@ impl LocalDelivery {
         let Dispatcher { groups, scheduler, .. } = &mut self.dispatcher;
         let group = groups.get_mut(slot as usize).and_then(Option::as_deref_mut);
         let (Some(plan), Some(group)) = (&self.plan, group) else { return };
+        let needs = self.needs.as_ref().filter(|_| !group.role().is_local());
 
         driver::advance(
             &mut flush,
@@ -155,12 +158,8 @@ impl LocalDelivery {
                 silences: &mut self.silences,
                 nflog: &mut self.nflog,
                 firings: &mut self.firings,
-                needs: self.needs.as_ref(),
-                timeouts: self
-                    .plan
-                    .as_ref()
-                    .is_some_and(|it| it.holds_timeouts())
-                    .then_some(&self.timeouts),
+                needs,
+                timeouts: plan.holds_timeouts().then_some(&self.timeouts),
                 due: due.as_deref(),
                 counts: &mut self.counts,
                 balance: &mut self.balance,

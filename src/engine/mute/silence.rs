@@ -263,7 +263,7 @@ impl Silences {
         let owners = &mut Arc::make_mut(&mut self.table).owners;
         let old = owners.entries();
         owners.entries = Arc::clone(&plan.entries);
-        owners.has_local_routes = plan.options().has_local_routes();
+        owners.has_local_routes = plan.has_local_routes();
         owners.follows_names = plan.backup.is_some();
         if owners.entries() != old {
             let owned: Vec<SmolStr> = owners.by_id.keys().cloned().collect();

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::codec::{DecodeError, Reader, Writer};
-use super::legacy::{v2, v3};
+use super::legacy::{v2, v3, v12};
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::escalation::clocks::Clocks;
 use crate::engine::dispatch::flush::{Flush, IntegrationRun, RunState};
@@ -15,10 +15,11 @@ use crate::engine::dispatch::scheduler::Ticket;
 use crate::engine::routing::integration_set::{IntegrationSet, MAX_INTEGRATIONS};
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
-use crate::engine::routing::route::RouteOptions;
+use crate::engine::routing::role::Role;
+use crate::engine::routing::route::{RouteOptions, group_key};
 use crate::engine::store::alerts::Alerts;
 use crate::engine::store::ends::Audience;
-use crate::model::{Alert, AlertId, DeliveryId, IntegrationId, Suppression, Timestamp};
+use crate::model::{Alert, AlertId, DeliveryId, IntegrationId, LabelSet, Suppression, Timestamp};
 
 pub(super) fn read_groups(
     version: u8,
@@ -55,8 +56,8 @@ fn in_flight(flush: &Flush) -> Vec<(u8, DeliveryId, IntegrationId)> {
 
 pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
     let removed_route = (&group.route_key, &group.route_id, &group.options);
-    let has_local_key = group.options.backup.is_none()
-        && group.key != group.options.key(&group.route_key, &group.labels, None);
+    let has_local_key = !group.role().is_backup()
+        && group.key != unnamed_key(&group.route_key, &group.options, &group.labels);
     writer.labels(&group.labels);
     writer.value(&(
         group.serial,
@@ -87,6 +88,11 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
     if let Some(flush) = &group.flush {
         write_flush(writer, flush, &group.options);
     }
+}
+
+/// A group's key without the name of local routes.
+fn unnamed_key(route_key: &str, options: &RouteOptions, labels: &LabelSet) -> Arc<str> {
+    group_key(route_key, &options.notified_labels(labels)).into()
 }
 
 /// The key, id and options of a route that a reload has removed.
@@ -124,7 +130,15 @@ fn read_group(
     let (has_flushed, awaits_change) = flags;
 
     let (route, (route_key, route_id, options)) = match route {
-        Err(removed_route) => (None, removed_route),
+        Err((route_key, route_id, mut options)) => {
+            // Before version 13, only the key shows that the route was local.
+            if version <= v12::VERSION
+                && let Some(name) = local_key.as_ref().and(plan.options().local_name.as_ref())
+            {
+                Arc::make_mut(&mut options).role = Role::Local(Arc::clone(name));
+            }
+            (None, (route_key, route_id, options))
+        }
         Ok(index) => {
             let route = plan.routes.get(index).ok_or(DecodeError::Invalid("route"))?;
             (
@@ -149,7 +163,7 @@ fn read_group(
     Ok(AggregationGroup {
         serial,
         route,
-        key: local_key.unwrap_or_else(|| options.key(&route_key, &labels, None)),
+        key: local_key.unwrap_or_else(|| unnamed_key(&route_key, &options, &labels)),
         route_key,
         route_id,
         receiver: plan.receiver(&options.receiver).cloned().unwrap_or_else(removed),

@@ -10,6 +10,7 @@ use smol_str::SmolStr;
 
 use super::alertmanager_entry::EntryDefinition;
 use super::integration_set::MAX_INTEGRATIONS;
+use super::role::Role;
 use super::time_interval::ZoneError;
 use crate::model::{
     EscalateWhen, GroupBy, MatchType, Matcher, NamedTimeInterval, RegexError, RelabelError,
@@ -190,14 +191,9 @@ pub struct Options {
 }
 
 impl Options {
-    #[must_use]
-    pub const fn is_backup(&self) -> bool {
-        self.fallback_after.is_some()
-    }
-
-    #[must_use]
-    pub const fn has_local_routes(&self) -> bool {
-        self.local_name.is_some()
+    pub(super) fn role(&self) -> Role {
+        let backup = self.fallback_name.clone().map(Role::Backup);
+        backup.or_else(|| self.local_name.clone().map(Role::Local)).unwrap_or_default()
     }
 }
 

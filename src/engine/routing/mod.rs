@@ -10,5 +10,6 @@ pub(super) mod integration_set;
 pub(super) mod matcher_index;
 pub(super) mod plan;
 pub(super) mod receiver;
+pub(super) mod role;
 pub(crate) mod route;
 pub(super) mod time_interval;

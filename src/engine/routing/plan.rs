@@ -9,7 +9,7 @@ use super::escalation::derive_routes;
 use super::inhibit_rule::InhibitRule;
 use super::integration_set::MAX_INTEGRATIONS;
 use super::receiver::PlannedReceiver;
-use super::route::{Route, RouteTree};
+use super::route::RouteTree;
 use super::time_interval::TimeIntervals;
 use crate::engine::backup::need::policy::BackupPolicy;
 use crate::model::{Escalation, IntegrationId, LabelSet, Matcher, Timestamp};
@@ -56,9 +56,7 @@ impl Plan {
         )?;
 
         let mut routes = RouteTree::new(&definition.routes)?;
-        if let Some(name) = &definition.options.fallback_name {
-            routes.mark_as_backup(name);
-        }
+        routes.set_role(&definition.options.role());
 
         for route in routes.iter() {
             if !receivers.contains_key(&route.options.receiver) {
@@ -101,24 +99,29 @@ impl Plan {
         &self.definition.options
     }
 
+    #[must_use]
+    pub fn has_backup(&self) -> bool {
+        self.options().fallback_after.is_some()
+    }
+
+    #[must_use]
+    pub fn has_local_routes(&self) -> bool {
+        self.options().local_name.is_some()
+    }
+
     /// Returns true if an incident stays open while its alert has only timed out.
     pub(in crate::engine) fn holds_timeouts(&self) -> bool {
-        self.backup.is_some() || self.options().has_local_routes()
+        self.backup.is_some() || self.has_local_routes()
     }
 
     /// Returns false for local routes with `--silences.copy=false`.
     pub(crate) fn copies_silences(&self) -> bool {
-        !self.options().has_local_routes() || !self.entries.is_empty()
+        !self.has_local_routes() || !self.entries.is_empty()
     }
 
     #[must_use]
     pub fn receiver(&self, name: &str) -> Option<&Arc<PlannedReceiver>> {
         self.receivers.get(name)
-    }
-
-    /// The key of a new group under one of its routes.
-    pub(in crate::engine) fn key_of(&self, route: &Route, group_labels: &LabelSet) -> Arc<str> {
-        route.options.key(&route.key, group_labels, self.options().local_name.as_deref())
     }
 
     /// The escalations that routes lead to. One may appear several times.

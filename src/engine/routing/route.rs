@@ -14,6 +14,7 @@ use smol_str::SmolStr;
 
 use super::definition::{PlanError, RouteDefinition, compile};
 use super::matcher_index::MatcherIndex;
+use super::role::Role;
 use crate::config::alertmanager::Intervals;
 use crate::model::{
     Escalation, GroupBy, LabelSet, LabelSetBuilder, Matcher, Matchers, PagesMissed,
@@ -32,9 +33,8 @@ pub struct RouteOptions {
     pub active_time_intervals: Vec<Arc<str>>,
     /// The values are templates.
     pub labels: Arc<BTreeMap<SmolStr, String>>,
-    /// The value of the group label `tocsin` that marks backup notifications: `fallback:NAME`.
     #[serde(default, rename = "fallback")]
-    pub backup: Option<Arc<str>>,
+    pub role: Role,
     /// The rule behind a derived route.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation: Option<Arc<Escalation>>,
@@ -46,27 +46,30 @@ impl RouteOptions {
     pub fn notified_labels(&self, group_labels: &LabelSet) -> LabelSet {
         // A default title can lose a value through the mark, because it lists the other common
         // labels only if they outnumber the group labels.
-        self.backup.as_ref().map_or_else(|| group_labels.clone(), |it| marked(group_labels, it))
+        if self.role.is_backup() { self.marked(group_labels) } else { group_labels.clone() }
     }
 
-    /// The key of a group under this route. `local_name` is in the key, but not in the labels.
-    pub(crate) fn key(
-        &self,
-        route_key: &str,
-        group_labels: &LabelSet,
-        local_name: Option<&str>,
-    ) -> Arc<str> {
-        let labels = match local_name {
-            Some(name) => marked(group_labels, &format!("local:{name}")),
-            None => self.notified_labels(group_labels),
-        };
-        group_key(route_key, &labels).into()
+    /// The key of a new group under this route. A local route's name is in it, but not in the labels.
+    pub(crate) fn key(&self, route_key: &str, group_labels: &LabelSet) -> Arc<str> {
+        group_key(route_key, &self.marked(group_labels)).into()
+    }
+
+    /// Adds the label `tocsin`. An alert's own is renamed as Prometheus renames a conflicting label, so
+    /// that two groups never share a key.
+    fn marked(&self, group_labels: &LabelSet) -> LabelSet {
+        let Some(mark) = self.role.mark() else { return group_labels.clone() };
+        let mut labels = LabelSetBuilder::new(group_labels);
+        if let Some(own) = group_labels.get("tocsin") {
+            labels.set("exported_tocsin", own);
+        }
+        labels.set("tocsin", &mark);
+        labels.build()
     }
 
     /// Returns true if the alert has a group that no other can join. An update of an open incident
     /// might wake no one.
     pub(in crate::engine) fn is_sent_alone(&self, labels: &LabelSet) -> bool {
-        self.backup.is_some() && PagesMissed::of(labels).is_some()
+        self.role.is_backup() && PagesMissed::of(labels).is_some()
     }
 
     /// The labels of the group that an alert with `labels` belongs to.
@@ -79,17 +82,6 @@ impl RouteOptions {
             GroupBy::Labels(names) => labels.only(|name| names.iter().any(|by| by == name)),
         }
     }
-}
-
-/// Adds the label `tocsin`. An alert's own is renamed as Prometheus renames a conflicting label, so
-/// that two groups never share a key.
-fn marked(group_labels: &LabelSet, mark: &str) -> LabelSet {
-    let mut labels = LabelSetBuilder::new(group_labels);
-    if let Some(own) = group_labels.get("tocsin") {
-        labels.set("exported_tocsin", own);
-    }
-    labels.set("tocsin", mark);
-    labels.build()
 }
 
 /// A node of the tree, or a route that an escalation rule derives from one.
@@ -232,11 +224,9 @@ impl RouteTree {
         self.routes.iter()
     }
 
-    /// Marks the notifications of every route as those of the backup called `name`.
-    pub(super) fn mark_as_backup(&mut self, name: &str) {
-        let mark: Arc<str> = Arc::from(format!("fallback:{name}"));
+    pub(super) fn set_role(&mut self, role: &Role) {
         for route in &mut self.routes {
-            Arc::make_mut(&mut route.options).backup = Some(Arc::clone(&mark));
+            Arc::make_mut(&mut route.options).role = role.clone();
         }
     }
 
@@ -254,7 +244,7 @@ impl RouteTree {
     #[must_use]
     pub fn matching(&self, labels: &LabelSet) -> Vec<usize> {
         let mut found = Vec::new();
-        let is_backup = self.routes.first().is_some_and(|root| root.options.backup.is_some());
+        let is_backup = self.routes.first().is_some_and(|root| root.options.role.is_backup());
         if is_backup && let Some(to) = PagesMissed::of(labels) {
             let is_diverted = self.search_by_name(0, labels, &mut found);
             if !is_diverted {
@@ -357,7 +347,7 @@ fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
         mute_time_intervals: Vec::new(),
         active_time_intervals: Vec::new(),
         labels: Arc::default(),
-        backup: None,
+        role: Role::Standalone,
         escalation: None,
     };
 
@@ -410,7 +400,7 @@ fn inherit(parent: &RouteOptions, own: &RouteDefinition) -> RouteOptions {
         mute_time_intervals: own.mute_time_intervals.clone(),
         active_time_intervals: own.active_time_intervals.clone(),
         labels,
-        backup: None,
+        role: parent.role.clone(),
         escalation: None,
     }
 }

@@ -16,6 +16,7 @@ use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::state::Kept;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
+use crate::engine::routing::role::Mode;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::engine::store::disagreements::Disagreement;
 use crate::engine::store::ends::Audience;
@@ -218,12 +219,16 @@ impl StatusView {
         id.search_in(&self.alerts, |alert| alert.id).ok()
     }
 
+    #[must_use]
+    pub fn mode(&self) -> Mode {
+        Mode::of(self.delivery.as_ref().map(DeliveryView::plan))
+    }
+
     /// Returns true if each alert is both forwarded and routed locally. What mutes or stops one of
     /// those paths then leaves the other alone.
     #[must_use]
     pub fn has_both_paths(&self) -> bool {
-        let options = self.delivery.as_ref().map(|delivery| delivery.plan().options());
-        self.forwards && options.is_some_and(|options| !options.shadow && !options.is_backup())
+        self.forwards && self.mode() == Mode::Always
     }
 
     /// Why an alert that is not left to Alertmanager is kept from the backup.

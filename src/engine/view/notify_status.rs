@@ -115,9 +115,9 @@ impl LocalDelivery {
         firing: &[(&GroupMember, GroupFiring)],
         now: Timestamp,
     ) -> LiveGroup {
-        let due = self.due_ids(group, now);
+        let (due, needs) = (self.due_ids(group, now), self.needs_of(group));
         let is_idle = |id| {
-            self.is_left_to_alertmanager(id)
+            needs.is_some_and(|needs| !needs.needs_backup(id))
                 || due.as_ref().is_some_and(|due| due.binary_search(&id).is_err())
         };
         let mut repeating = firing
@@ -128,7 +128,7 @@ impl LocalDelivery {
             .map(|(member, _)| member)
             .peekable();
         let is_quiet = repeating.peek().is_none();
-        let reminders = self.needs.as_ref().map(|needs| {
+        let reminders = needs.map(|needs| {
             repeating
                 .filter_map(|member| needs.reminder_at(member.id, group.options.group_interval))
                 .collect()
@@ -140,7 +140,7 @@ impl LocalDelivery {
                 id: member.id,
                 notified: member.told(),
                 delivered: member.paged(firing, is_idle(member.id)),
-                is_held_back: self.needs.is_some()
+                is_held_back: needs.is_some()
                     && group.kind().is_routed()
                     && !member.is_known()
                     && firing.is_acknowledged(member.id, &self.silences, now),
@@ -293,6 +293,12 @@ impl LiveGroup {
         !self.integrations.is_empty()
     }
 
+    /// Returns true if this group leaves the alert to the Alertmanagers.
+    #[must_use]
+    pub fn leaves(&self, alert: &LiveAlert) -> bool {
+        alert.is_covered && !self.options.role.is_local()
+    }
+
     /// The alert's status at each integration of the receiver.
     pub fn statuses(
         &self,
@@ -306,7 +312,8 @@ impl LiveGroup {
             Timestamp::ZERO
         };
         let integrations = self.receiver.integrations.iter();
-        let is_forwarded = member.is_held_back || (alert.is_covered && member.notified.is_empty());
+        let is_forwarded =
+            member.is_held_back || (self.leaves(alert) && member.notified.is_empty());
         (0..).zip(integrations.zip(&self.integrations)).map(move |(bit, ((id, _), integration))| {
             let status = || self.status(starts_at, member, bit, integration);
             (id, if is_forwarded { NotifyStatus::Forwarded } else { status() })

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::Request;
 use super::response::Pair;
+use crate::engine::Mode;
 use crate::history::{Activity, ConfigHistory, Gap, Observed, Rules};
 use crate::model::Timestamp;
 
@@ -122,8 +123,7 @@ impl RecordedPeriod {
 
 /// Returns true if tocsin sends every notification itself.
 pub(super) fn delivers(rules: &Rules) -> bool {
-    let options = rules.plan().map(|plan| plan.options());
-    options.is_some_and(|options| !options.shadow && !options.is_backup())
+    Mode::of(rules.plan().map(AsRef::as_ref)) == Mode::Always
 }
 
 /// Since when all configurations have passed `test`, if the one at the end of the period does.

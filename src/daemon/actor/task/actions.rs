@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::EngineTask;
 use crate::daemon::telemetry::{debug_log, notices};
-use crate::engine::{Action, DeliveryRole, GroupOrigin, NotifyRequest, Report, RequestStatus};
+use crate::engine::{Action, DeliveryActivity, GroupOrigin, NotifyRequest, Report, RequestStatus};
 use crate::history::HistoryEvent;
 use crate::model::{Notification, Timestamp};
 
@@ -66,12 +66,12 @@ impl EngineTask {
 
         self.publish_changes();
         self.publish_stopped_engines(now);
-        let notifying = self.deps.engine.delivery().role();
+        let notifying = self.deps.engine.delivery().activity();
         self.notifying.send_if_modified(|known| std::mem::replace(known, notifying) != notifying);
 
         // The wait after a clock gap pauses the backup without ending it.
         let stranded = self.deps.engine.delivery().stranded();
-        let is_backup = notifying == DeliveryRole::Backup || (self.is_backup && stranded > 0);
+        let is_backup = notifying == DeliveryActivity::Backup || (self.is_backup && stranded > 0);
         if std::mem::replace(&mut self.is_backup, is_backup) != is_backup {
             notices::log_backup(is_backup, &self.deps.engine);
         }

@@ -34,7 +34,7 @@ use crate::daemon::telemetry::stats::TaskCounters;
 use crate::daemon::telemetry::{debug_log, notices};
 use crate::daemon::watchdogs::{StoppedEngine, Watchdog, Watchdogs};
 use crate::engine::{
-    Cluster, DeliveryInput, DeliveryRole, Engine, Handled, Input, Report, ReportLevel,
+    Cluster, DeliveryActivity, DeliveryInput, Engine, Handled, Input, Report, ReportLevel,
 };
 use crate::forward::Manager;
 use crate::history::{History, PushOrigin, Rules};
@@ -130,7 +130,7 @@ struct EngineTask {
     stopped: watch::Sender<Vec<StoppedEngine>>,
     /// At most one read, for the labels of `RuleEngineSilent`.
     reading_routes: JoinSet<Option<Vec<Routing>>>,
-    notifying: watch::Sender<DeliveryRole>,
+    notifying: watch::Sender<DeliveryActivity>,
     /// Whether it has been logged that the backup is active.
     is_backup: bool,
     /// The receivers' latest responses, until they are attached to the engine's reports.
@@ -316,7 +316,7 @@ impl EngineTask {
     fn confirmed(&mut self, now: Timestamp, reports: Vec<Report>, inputs: Vec<DeliveryInput>) {
         reports.into_iter().for_each(|report| self.deps.engine.note(now, report));
         let plan = self.deps.engine.delivery().plan();
-        let is_backup = plan.is_some_and(|plan| plan.options().is_backup());
+        let is_backup = plan.is_some_and(|plan| plan.has_backup());
         for input in inputs {
             if is_backup || matches!(input, DeliveryInput::Facts(_)) {
                 self.handle_at(now, Input::Delivery(input));

@@ -109,7 +109,7 @@ impl EngineTask {
     }
 
     fn hands_over_silences(&self) -> bool {
-        self.deps.engine.delivery().plan().is_some_and(|plan| plan.options().is_backup())
+        self.deps.engine.delivery().plan().is_some_and(|plan| plan.has_backup())
     }
 
     fn silence(&self, id: &str) -> Option<Arc<Silence>> {

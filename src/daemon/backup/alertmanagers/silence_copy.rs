@@ -211,7 +211,7 @@ impl Poller {
     async fn find_missing(&self) -> HashSet<SmolStr> {
         let view = self.upstream.engine.delivery().await;
         let Some(view) = view.filter(|view| view.has_settled) else { return HashSet::new() };
-        let (owners, is_backup) = (view.silences().owners(), view.plan().options().is_backup());
+        let (owners, is_backup) = (view.silences().owners(), view.plan().has_backup());
         let now = clock::now();
         let is_missing = |silence: &Silence| {
             silence.state_at(now) != SilenceState::Expired

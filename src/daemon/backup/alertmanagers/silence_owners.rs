@@ -38,7 +38,7 @@ impl Upstream {
         }
         let oldest = clock::now() - view.plan().options().retention;
         // A silence that was made beside local routes stays tocsin's own, even if a peer lists it.
-        let has_local_routes = view.plan().options().has_local_routes();
+        let has_local_routes = view.plan().has_local_routes();
         let is_own =
             |id: &str| has_local_routes && !owners.is_copy(id) && view.silences().get(id).is_some();
         let kept = listed.iter().filter(|it| is_copy(it) && it.ends_at > oldest && !is_own(&it.id));
@@ -52,7 +52,7 @@ impl Upstream {
     /// Marks the owner as unknown for the copies that no poll has found, such as a peer's.
     pub(super) async fn mark_unknown_owners(&self, view: &DeliveryView) {
         let (owners, now) = (view.silences().owners(), clock::now());
-        if !view.plan().options().is_backup() || owners.entries().len() < 2 {
+        if !view.plan().has_backup() || owners.entries().len() < 2 {
             return;
         }
         let unowned = view.silences().iter().filter(|(silence, _)| {

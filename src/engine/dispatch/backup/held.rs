@@ -16,17 +16,10 @@ use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::nflog::Nflog;
 use crate::engine::routing::integration_set::IntegrationSet;
-use crate::engine::routing::plan::Plan;
 use crate::model::{Alert, LogEntry, Timestamp};
-
-/// Returns true if the group's incident is tocsin's own, which no one else would keep open.
-fn is_own(plan: &Plan, group: &AggregationGroup) -> bool {
-    group.has_backup_key() || plan.options().has_local_routes()
-}
 
 /// Returns true if a member that is not firing at `at` is held.
 pub(in crate::engine::dispatch) fn is_held(
-    plan: &Plan,
     group: &AggregationGroup,
     member: &GroupMember,
     timeouts: Option<&Timeouts>,
@@ -38,7 +31,7 @@ pub(in crate::engine::dispatch) fn is_held(
         entry.timestamp >= member.alert.updated_at && entry.resolved.contains(&member.hash)
     };
     member.is_known()
-        && is_own(plan, group)
+        && group.role().owns_incidents()
         && timeouts.is_some_and(|it| it.is_unconfirmed(member.id, &member.alert, at))
         && !group.entries(nflog).any(has_resolved)
 }
@@ -57,9 +50,7 @@ impl LocalDelivery {
         at: Timestamp,
     ) -> bool {
         self.grace.is_firing(&member.alert, at)
-            || self.plan.as_ref().is_some_and(|plan| {
-                is_held(plan, group, member, self.held_timeouts(), &self.nflog, at)
-            })
+            || is_held(group, member, self.held_timeouts(), &self.nflog, at)
     }
 
     /// The held alerts, once for each of their groups.
@@ -91,7 +82,8 @@ impl LocalDelivery {
                 alert.firing_for = member.known_to();
                 alert.resolved_for = IntegrationSet::EMPTY;
                 // The next sweep would do this, but too late for this flush.
-                self.needs.iter_mut().for_each(|needs| needs.set_resolved(alert.id));
+                let needs = self.needs.iter_mut().filter(|_| !group.role().is_local());
+                needs.for_each(|needs| needs.set_resolved(alert.id));
             }
         }
     }

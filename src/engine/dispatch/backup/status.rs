@@ -3,13 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::backup::pagers::reports_missed_pages;
+use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
+use crate::engine::routing::role::Mode;
 use crate::model::{AlertId, Timestamp};
 
 /// Whether tocsin itself sends notifications.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum DeliveryRole {
+pub enum DeliveryActivity {
     /// There is no plan, tocsin is a shadow, or the backup is not needed.
     #[default]
     Inactive,
@@ -32,13 +35,18 @@ pub struct StrandedCounts {
 
 impl LocalDelivery {
     #[must_use]
-    pub fn role(&self) -> DeliveryRole {
-        match self.plan.as_ref().map(|plan| plan.options()) {
-            Some(options) if options.shadow => DeliveryRole::Inactive,
-            Some(options) if !options.is_backup() => DeliveryRole::Always,
-            Some(_) if !self.is_idle() => DeliveryRole::Backup,
-            _ => DeliveryRole::Inactive,
+    pub fn activity(&self) -> DeliveryActivity {
+        match Mode::of(self.plan.as_deref()) {
+            Mode::Always => DeliveryActivity::Always,
+            Mode::Backup if !self.is_idle() => DeliveryActivity::Backup,
+            Mode::Backup | Mode::Shadow | Mode::Never => DeliveryActivity::Inactive,
         }
+    }
+
+    /// The backup's decisions, if they apply to the group. A standalone group follows them too, because
+    /// it is left from before the backup.
+    pub(in crate::engine) fn needs_of(&self, group: &AggregationGroup) -> Option<&BackupNeeds> {
+        self.needs.as_ref().filter(|_| !group.role().is_local())
     }
 
     /// Returns true if there is a backup and it has nothing to do: no alert needs it, and an

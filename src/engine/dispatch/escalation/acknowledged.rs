@@ -50,11 +50,12 @@ impl LocalDelivery {
     ) -> Vec<AlertId> {
         let group = self.dispatcher.group(source);
         let group = group.filter(|group| group.marker == GroupMarker::default());
+        let needs = group.and_then(|group| self.needs_of(group));
         let members = group.into_iter().flat_map(|group| &group.members).filter(|member| {
             !member.orphaned
                 && member.state == AlertState::Active
                 && !member.alert.is_resolved_at(now)
-                && self.needs.as_ref().is_none_or(|needs| needs.needs_backup(member.id))
+                && needs.is_none_or(|needs| needs.needs_backup(member.id))
                 && route.matchers.matches(&member.alert.labels)
         });
         let mut ids: Vec<AlertId> = members.map(|member| member.id).collect();

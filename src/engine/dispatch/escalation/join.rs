@@ -226,7 +226,7 @@ impl LocalDelivery {
         let derived = self.dispatcher.find(route_index, &group.labels);
         let key = match derived.and_then(|slot| self.dispatcher.group(slot)) {
             Some(derived) => Arc::clone(&derived.key),
-            None => plan.key_of(route, &group.labels),
+            None => route.options.key(&route.key, &group.labels),
         };
         let integrations = plan
             .receiver(&route.options.receiver)

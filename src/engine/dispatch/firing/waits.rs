@@ -54,7 +54,7 @@ impl LocalDelivery {
         }
         let (reason, until) = if member.has_paged(all) {
             (DecisionReason::AlreadyNotified, None)
-        } else if self.is_left_to_alertmanager(id) {
+        } else if self.needs_of(group).is_some_and(|needs| !needs.needs_backup(id)) {
             (DecisionReason::Covered, None)
         } else {
             self.next_flush_wait(group)

@@ -32,7 +32,7 @@ pub(crate) struct FlushContext<'a> {
     pub(crate) silences: &'a mut Silences,
     pub(crate) nflog: &'a mut Nflog,
     pub(in crate::engine) firings: &'a mut Firings,
-    /// `None` unless tocsin is a backup.
+    /// `None` unless the backup's decisions apply to the group.
     pub(crate) needs: Option<&'a BackupNeeds>,
     pub(crate) timeouts: Option<&'a Timeouts>,
     /// The alerts that are due for escalation, sorted by id. `None` unless the group is derived.
@@ -83,7 +83,7 @@ impl FlushContext<'_> {
         let member = self.timeouts.and_then(|_| self.group.member(id));
         member.is_some_and(|member| {
             !self.grace.is_firing(&member.alert, self.now)
-                && is_held(self.plan, self.group, member, self.timeouts, self.nflog, self.now)
+                && is_held(self.group, member, self.timeouts, self.nflog, self.now)
         })
     }
 

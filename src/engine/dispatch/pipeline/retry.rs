@@ -342,7 +342,7 @@ fn report(
 /// A group can outlive the `--delivery.local` under which it opened its incident, in both
 /// directions.
 fn is_backup(batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
-    batch.options.backup.is_some() || context.needs.is_some()
+    batch.options.role.is_backup() || context.needs.is_some()
 }
 
 /// The alert as the notification shows it. A restored alert that counts as firing although its

@@ -24,7 +24,7 @@ use crate::model::{DeliveryId, DeliveryOutcome, LogEntry, LogKey, Silence, Times
 pub(in crate::engine) const VERSION: u8 = 2;
 
 fn is_gate(options: &Options) -> bool {
-    options.is_backup() && options.fallback_name.is_none()
+    options.fallback_after.is_some() && options.fallback_name.is_none()
 }
 
 /// Suspends a plan that was read from the journal, if it is one of the gate.

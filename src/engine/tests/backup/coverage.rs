@@ -1,7 +1,7 @@
 //! When Alertmanagers count as down and alerts as stranded.
 
 use super::*;
-use crate::engine::DeliveryRole;
+use crate::engine::DeliveryActivity;
 use crate::engine::tests::world::alert;
 use crate::model::ForwardOutcome;
 
@@ -82,7 +82,7 @@ fn a_restart_does_not_cover_an_alert_that_was_never_accepted_or_is_stranded() {
         world.restart_sidecar(0);
         world.run_to_second(4 * MINUTE + 30);
         assert_eq!(world.pages(), ["3:00 a"]);
-        assert_eq!(world.sidecar.engine.delivery().role(), DeliveryRole::Backup);
+        assert_eq!(world.sidecar.engine.delivery().activity(), DeliveryActivity::Backup);
     }
 }
 
@@ -124,9 +124,9 @@ fn the_wait_after_a_startup_lasts_ten_seconds_in_all() {
 fn an_entry_without_alertmanagers_is_down_after_the_same_time() {
     let mut world = site(0);
     world.run(1);
-    assert_eq!(world.sidecar.engine.delivery().role(), DeliveryRole::Inactive);
+    assert_eq!(world.sidecar.engine.delivery().activity(), DeliveryActivity::Inactive);
     world.run(2);
-    assert_eq!(world.sidecar.engine.delivery().role(), DeliveryRole::Backup);
+    assert_eq!(world.sidecar.engine.delivery().activity(), DeliveryActivity::Backup);
     world.fire("a");
     world.run(5);
     assert_eq!(world.pages(), ["2:30 a"]);

@@ -23,6 +23,7 @@ use crate::engine::dispatch::scheduler::{StoredScheduler, Ticket};
 use crate::engine::forwarding::ledger::state::Kept;
 use crate::engine::persist::codec::Reader;
 use crate::engine::routing::integration_set::IntegrationSet;
+use crate::engine::routing::role::Role;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::{
@@ -244,10 +245,10 @@ fn flush(number: usize, options: &RouteOptions, member: &GroupMember) -> Flush {
         muted_by: None,
     };
     let group_wait = if number == 0 { secs(7) } else { options.group_wait };
-    let backup = (number == 0).then(|| "fallback:eu".into());
+    let role = if number == 0 { Role::Backup("eu".into()) } else { Role::Standalone };
     let escalation =
         values::escalation_plan().escalations().next().filter(|_| number == 0).cloned();
-    let options = Arc::new(RouteOptions { group_wait, backup, escalation, ..options.clone() });
+    let options = Arc::new(RouteOptions { group_wait, role, escalation, ..options.clone() });
     let phases = variants!(Phase: Settling, Waiting(at(33)), Notifying, Cancelled, Settled(at(34)));
     Flush {
         batch: FlushBatch { at: at(35), deadline: at(36), options, alerts: vec![alert] },

@@ -134,7 +134,7 @@ impl CurrentState {
             if receiver.is_some_and(|receiver| *group.options.receiver != *receiver) {
                 continue;
             }
-            let mute = GroupMute::of(live, group).filter(|_| !alert.is_covered);
+            let mute = GroupMute::of(live, group).filter(|_| !group.leaves(alert));
             statuses.extend(group.statuses(alert, member).filter_map(|(id, status)| {
                 Some(IntegrationStatus {
                     receiver: Arc::clone(&id.receiver),

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::Mode;
 use super::confirmation::Confirmations;
 use super::current::CurrentState;
 use super::episode::{reconcile, take_earlier};
@@ -11,7 +12,7 @@ use super::following::Following;
 use super::lookup::{absence, during_downtime, find, last_dropped};
 use super::near_misses;
 use super::question::{Absence, ExplainError, Question, Sources, check_receiver};
-use super::routing::{Mode, Routing};
+use super::routing::Routing;
 use super::types::{AlertEvidence, Alertmanagers, Configurations, Missing};
 use crate::engine::DecisionReason;
 use crate::history::{

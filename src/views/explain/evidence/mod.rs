@@ -20,7 +20,9 @@ pub(crate) use gather::gather;
 pub(super) use near_misses::NearMiss;
 pub(super) use question::NotRecorded;
 pub(crate) use question::{Absence, ExplainError, Question, Sources, check_receiver};
-pub(super) use routing::{MatchedRoute, Mismatch, Mode, Routing, Unmatched, distinct};
+pub(super) use routing::{MatchedRoute, Mismatch, Routing, Unmatched, distinct};
+
+pub(super) use crate::engine::Mode;
 pub(crate) use rule::RuleEvidence;
 pub(super) use rule::RuleStatus;
 pub(crate) use types::AlertEvidence;

@@ -6,19 +6,9 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use crate::engine::{EscalationDefinition, Plan, RouteOptions};
+use crate::engine::{EscalationDefinition, Mode, Plan, RouteOptions};
 use crate::history::{Rule, Rules};
 use crate::model::{Escalation, LabelSet, Matcher};
-
-/// When tocsin notifies receivers itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mode {
-    /// There is no `alertmanager.yml`.
-    Never,
-    Always,
-    Backup,
-    Shadow,
-}
 
 /// How one configuration treats an alert.
 #[derive(Debug)]
@@ -95,12 +85,7 @@ impl Routing {
             })
         });
 
-        let mode = match plan.options() {
-            options if options.shadow => Mode::Shadow,
-            options if options.is_backup() => Mode::Backup,
-            _ => Mode::Always,
-        };
-        Self { rules: rules.clone(), mode, routes: routes.collect() }
+        Self { rules: rules.clone(), mode: Mode::of(Some(plan)), routes: routes.collect() }
     }
 
     /// Returns true if tocsin sends notifications. A shadow only records them.

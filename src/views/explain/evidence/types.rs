@@ -3,13 +3,14 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::Mode;
 use super::confirmation::Confirmations;
 use super::current::{CurrentState, Mute, MuteKind};
 use super::episode::interrupted;
 use super::following::Following;
 use super::lookup::Match;
 use super::near_misses::{self, NearMiss};
-use super::routing::{MatchedRoute, Mode, Routing, Unmatched};
+use super::routing::{MatchedRoute, Routing, Unmatched};
 use crate::daemon::UpstreamStatus;
 use crate::engine::{Disagreement, StatusView};
 use crate::history::{

@@ -1,0 +1,109 @@
+//! What a route is for, and what that makes of the whole tocsin.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::plan::Plan;
+
+const LOCAL: &str = "local:";
+const BACKUP: &str = "fallback:";
+
+/// A name keeps the route's incidents apart from Alertmanager's, and from those of another tocsin.
+/// Snapshots store a role as its [`Self::mark`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Option<String>", into = "Option<String>")]
+pub enum Role {
+    /// It stands in for Alertmanager, with the same group keys.
+    #[default]
+    Standalone,
+    /// It gets every alert, and so do the Alertmanagers.
+    Local(Arc<str>),
+    /// It gets only the alerts for which Alertmanager does not page.
+    Backup(Arc<str>),
+}
+
+impl Role {
+    #[must_use]
+    pub const fn is_local(&self) -> bool {
+        matches!(self, Self::Local(_))
+    }
+
+    #[must_use]
+    pub const fn is_backup(&self) -> bool {
+        matches!(self, Self::Backup(_))
+    }
+
+    /// Returns true if no Alertmanager shares its incidents, so that only tocsin can close them.
+    pub(in crate::engine) const fn owns_incidents(&self) -> bool {
+        !matches!(self, Self::Standalone)
+    }
+
+    /// The value of the label `tocsin` in its group keys.
+    pub(super) fn mark(&self) -> Option<String> {
+        match self {
+            Self::Standalone => None,
+            Self::Local(name) => Some(format!("{LOCAL}{name}")),
+            Self::Backup(name) => Some(format!("{BACKUP}{name}")),
+        }
+    }
+}
+
+impl From<Role> for Option<String> {
+    fn from(role: Role) -> Self {
+        role.mark()
+    }
+}
+
+impl From<Option<String>> for Role {
+    fn from(mark: Option<String>) -> Self {
+        match mark.as_deref() {
+            None => Self::Standalone,
+            Some(mark) if let Some(name) = mark.strip_prefix(LOCAL) => Self::Local(name.into()),
+            Some(mark) => Self::Backup(mark.strip_prefix(BACKUP).unwrap_or(mark).into()),
+        }
+    }
+}
+
+/// When tocsin notifies receivers itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// There is no `alertmanager.yml`.
+    Never,
+    Always,
+    Backup,
+    Shadow,
+}
+
+impl Mode {
+    #[must_use]
+    pub fn of(plan: Option<&Plan>) -> Self {
+        match plan {
+            None => Self::Never,
+            Some(plan) if plan.options().shadow => Self::Shadow,
+            Some(plan) if plan.has_backup() => Self::Backup,
+            Some(_) => Self::Always,
+        }
+    }
+
+    /// The field `notifies` of `GET /api/v2/status`.
+    #[must_use]
+    pub const fn when(self) -> &'static str {
+        match self {
+            Self::Never => "never",
+            Self::Always => "always",
+            Self::Backup => "fallback",
+            Self::Shadow => "shadow",
+        }
+    }
+
+    /// The field `notifies` of API v1.
+    #[must_use]
+    pub const fn who(self) -> &'static str {
+        match self {
+            Self::Never => "alertmanagers",
+            Self::Always => "tocsin",
+            Self::Backup | Self::Shadow => self.when(),
+        }
+    }
+}
