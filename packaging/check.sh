@@ -130,7 +130,7 @@ installed() {
   cp -r /tmp/demo/. /etc/tocsin
   [ "$(stat -c %a:%U /etc/tocsin/{fallback,routes}.yml | uniq)" = 600:tocsin ]
   echo '# edited' | tee -a /etc/tocsin/*.yml
-  echo 'LOCAL_ROUTES="--config.file=/etc/tocsin/alertmanager.yml --delivery.local=always --log.level=error"' >>/etc/default/tocsin
+  echo 'LOCAL_ROUTES="--delivery.local-routes=/etc/tocsin/alertmanager.yml --log.level=error"' >>/etc/default/tocsin
   sha256sum /etc/default/tocsin /etc/tocsin/*.yml >/tmp/edited
   start
   tocsin demo --stand-ins </dev/null

@@ -193,7 +193,9 @@ impl Link<'_> {
         }
 
         if accepting > 0 {
-            let finding = Finding::ok(format!("{accepting} of {} accept alerts", members.len()));
+            let source = if self.followed.is_some() { ", from Prometheus's list" } else { "" };
+            let finding =
+                Finding::ok(format!("{accepting} of {} accept alerts{source}", members.len()));
             findings.push(finding.about(Subject::WorkingMembers));
         } else if findings.is_empty() {
             findings.push(Finding::unknown("no Alertmanager has responded yet", ""));

@@ -72,6 +72,7 @@ impl Checker {
             (LinkId::Pagers, "Pagers", self.pager_findings(&watched, &pagers, facts)),
             (LinkId::Confirmation, "Confirmation", self.confirmation(facts)),
             (LinkId::Coverage, "Coverage", coverage),
+            (LinkId::LocalRoutes, "Receivers", local_routes(facts)),
             (LinkId::Receivers, facts.receivers_name(), self.receivers(facts)),
             (LinkId::Peers, "Peers", observed.peers.clone()),
             (LinkId::Storage, "Storage", observed.storage.clone()),
@@ -173,6 +174,15 @@ impl Checker {
         receivers.update(&mut self.evidence.integrations);
         receivers.findings(Some(&self.evidence.integrations))
     }
+}
+
+/// The receivers of the local routes beside a backup.
+fn local_routes(facts: &Facts) -> Vec<Finding> {
+    if !facts.backup().is_some_and(|plan| plan.has_second_root()) {
+        return Vec::new();
+    }
+    let Facts { local_integrations: integrations, counts, now, .. } = facts;
+    Receivers { integrations, counts, now: *now, was_protected: false }.findings(None)
 }
 
 /// Returns true for a backup, and for a sidecar that only confirms.

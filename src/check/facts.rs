@@ -33,7 +33,9 @@ static NOTHING_READ: LazyLock<Arc<Paging>> = LazyLock::new(Arc::default);
 pub(super) struct Facts {
     pub(super) now: Timestamp,
     pub(super) prepared: Arc<PreparedDelivery>,
+    /// Those of the first root, and of the second.
     pub(super) integrations: Vec<RoutedIntegration>,
+    pub(super) local_integrations: Vec<RoutedIntegration>,
     pub(super) counts: BTreeMap<IntegrationId, IntegrationCounts>,
     /// The push URLs of the Alertmanagers that accept alerts.
     pub(super) up: Vec<String>,
@@ -196,6 +198,7 @@ impl Facts {
             now,
             prepared,
             integrations: Vec::new(),
+            local_integrations: Vec::new(),
             counts,
             up,
             paging: Arc::clone(confirmation.as_ref().map_or(&*NOTHING_READ, |it| &it.paging)),
@@ -229,7 +232,9 @@ impl Facts {
         let hasher = SettingsHasher::new(&self.prepared.config);
         for integration in routed(&self.prepared) {
             let id = integration.id().clone();
-            self.integrations.push(RoutedIntegration { id, settings: hasher.hash(integration) });
+            let is_local = self.prepared.config.root_of(&id.receiver) != 0;
+            let list = if is_local { &mut self.local_integrations } else { &mut self.integrations };
+            list.push(RoutedIntegration { id, settings: hasher.hash(integration) });
         }
     }
 

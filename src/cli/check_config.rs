@@ -20,6 +20,9 @@ pub(super) struct CheckConfig {
     /// tocsin.yml they are checked together. Default: standard input.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
+    /// File with local routes. The other files are checked together with it.
+    #[arg(long = "delivery.local-routes", value_name = "FILE", requires = "files")]
+    local_routes: Option<PathBuf>,
     /// Replace `${NAME}` in configuration values with that environment variable.
     #[arg(long = "config.expand-env")]
     expand_env: bool,
@@ -58,9 +61,13 @@ impl CheckConfig {
         let (mut failed, mut warnings) = (0, 0);
         // A `tocsin.yml` extends the other files.
         let is_tocsin = |file: &PathBuf| FileKind::of_file(file) == Some(FileKind::Tocsin);
-        let is_one_config = self.lint || files.iter().any(is_tocsin);
+        let is_one_config = self.lint || self.local_routes.is_some() || files.iter().any(is_tocsin);
         for files in files.chunks(if is_one_config { files.len() } else { 1 }) {
-            let names: Vec<_> = files.iter().map(|file| format!("'{}'", file.display())).collect();
+            let names: Vec<_> = files
+                .iter()
+                .chain(&self.local_routes)
+                .map(|file| format!("'{}'", file.display()))
+                .collect();
             print!("Checking {}", names.join(", "));
             let report = self.check(files);
             println!("{}", report.text);
@@ -81,6 +88,7 @@ impl CheckConfig {
         let features = Features { matcher_mode: self.mode, ..Features::default() };
         let options = Options {
             config_files: files.to_vec(),
+            local_routes: self.local_routes.clone(),
             features,
             expand_env: self.expand_env,
             skips_service_account: self.ignored.contains(&WarningCode::MissingFile),
@@ -106,8 +114,13 @@ impl CheckConfig {
 
         let mut text = "  SUCCESS\nFound:\n".to_owned();
         text.extend(config.prometheus.as_deref().map(prometheus_summary));
-        text.extend(config.alertmanager.as_deref().map(alertmanager_summary));
-        text.extend(config.tocsin.as_deref().map(|file| tocsin_summary(file, config.forwards())));
+        text.extend(config.roots().map(alertmanager_summary));
+        text.extend(
+            config
+                .tocsin
+                .as_deref()
+                .map(|file| tocsin_summary(file, config.forwards() && self.local_routes.is_none())),
+        );
         text.extend(warnings.iter().map(|warning| format!(" - warning: {warning}\n")));
         if config.alertmanager.as_ref().is_some_and(|file| !file.templates.is_empty()) {
             text.push_str("  SUCCESS\n");
@@ -173,6 +186,7 @@ mod tests {
         let mode = MatcherMode::Fallback;
         let command = CheckConfig {
             files: Vec::new(),
+            local_routes: None,
             expand_env: false,
             mode,
             lint: false,

@@ -1,12 +1,14 @@
 //! Loads the configuration and reloads it atomically.
 
-use std::path::PathBuf;
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::alerting::AlertmanagerConfig;
 use super::alertmanager::{AlertmanagerFile, ReceiverConfig, lint};
 use super::error::ConfigError;
 use super::kind::FileKind;
+use super::position::Position;
 use super::prometheus::PrometheusConfig;
 use super::text_file;
 use super::tocsin::TocsinFile;
@@ -21,6 +23,8 @@ pub struct Config {
     pub prometheus: Option<Arc<PrometheusConfig>>,
     /// From an `alertmanager.yml`. Enables routing and notifications.
     pub alertmanager: Option<Arc<AlertmanagerFile>>,
+    /// From `--delivery.local-routes`, beside a backup. Without one, that file is `alertmanager`.
+    pub second_root: Option<Arc<AlertmanagerFile>>,
     /// From every file in the format of `tocsin.yml`.
     pub tocsin: Option<Arc<TocsinFile>>,
     /// The source files, each with its MD5.
@@ -46,6 +50,8 @@ type Prepare = Box<dyn FnMut(&Arc<Config>) -> Result<Commit, SubscriberError> + 
 /// changed, whereas Alertmanager's `config.Coordinator` stops halfway.
 pub struct Coordinator {
     paths: Vec<PathBuf>,
+    /// Whether the last path is that of `--delivery.local-routes`.
+    has_local_routes: bool,
     environment: Box<Environment>,
     matcher_mode: MatcherMode,
     expand_env: bool,
@@ -77,6 +83,7 @@ impl Coordinator {
     pub fn new(paths: Vec<PathBuf>, environment: Box<Environment>) -> Self {
         Self {
             paths,
+            has_local_routes: false,
             environment,
             matcher_mode: MatcherMode::default(),
             expand_env: false,
@@ -85,6 +92,14 @@ impl Coordinator {
             current: Arc::default(),
             status: ReloadStatus::default(),
         }
+    }
+
+    /// Adds the file of `--delivery.local-routes`.
+    #[must_use]
+    pub fn with_local_routes(mut self, path: Option<PathBuf>) -> Self {
+        self.has_local_routes = path.is_some();
+        self.paths.extend(path);
+        self
     }
 
     /// Sets how matchers and label names in `alertmanager.yml` are parsed (`--enable-feature`).
@@ -164,7 +179,7 @@ impl Coordinator {
 
     fn try_reload(&mut self, on_parsed: impl FnOnce(&Config)) -> Result<u64, ConfigError> {
         let (loaded, hash) = load(
-            &self.paths,
+            (&self.paths, self.has_local_routes),
             &self.current,
             &self.environment,
             self.matcher_mode,
@@ -193,6 +208,44 @@ impl Coordinator {
 }
 
 impl Config {
+    /// The files with routes. The backup's comes first.
+    pub fn roots(&self) -> impl Iterator<Item = &AlertmanagerFile> {
+        self.alertmanager.iter().chain(&self.second_root).map(Arc::as_ref)
+    }
+
+    /// The index of the root whose templates a receiver uses.
+    #[must_use]
+    pub fn root_of(&self, receiver: &str) -> usize {
+        if self.second_root.is_none() {
+            return 0;
+        }
+        let own = self.roots().position(|file| file.receivers.iter().any(|it| it.name == receiver));
+        own.or_else(|| Some(self.tocsin.as_ref()?.extends)).unwrap_or(0)
+    }
+
+    /// The history, the metrics and escalation rules know a receiver only by its name.
+    fn add_root(&mut self, file: AlertmanagerFile) -> Result<(), ConfigError> {
+        let Some(first) = &self.alertmanager else {
+            self.alertmanager = Some(Arc::new(file));
+            return Ok(());
+        };
+
+        let by_name: HashMap<_, _> = first.receivers.iter().map(|it| (&it.name, it)).collect();
+        for receiver in &file.receivers {
+            if let Some(other) = by_name.get(&receiver.name)
+                && !(receiver.integrations.is_empty() && other.integrations.is_empty())
+            {
+                let message = format!(
+                    "receiver {:?} is also defined at {}; rename one of the two",
+                    other.name, other.position
+                );
+                return Err(ConfigError::at(&receiver.position, message));
+            }
+        }
+        self.second_root = Some(Arc::new(file));
+        Ok(())
+    }
+
     /// Returns true if an alert can be delivered anywhere: Alertmanagers are configured, or a
     /// receiver with an integration is in use.
     #[must_use]
@@ -206,13 +259,13 @@ impl Config {
     /// The `receivers` and the `extra_receivers`.
     pub fn receivers(&self) -> impl Iterator<Item = &ReceiverConfig> {
         let extra = self.tocsin.iter().flat_map(|file| &file.extra_receivers);
-        self.alertmanager.iter().flat_map(|file| &file.receivers).chain(extra)
+        self.roots().flat_map(|file| &file.receivers).chain(extra)
     }
 
     /// Returns true if a route or an escalation rule leads to this receiver.
     #[must_use]
     pub fn uses(&self, receiver: &str) -> bool {
-        self.alertmanager.as_ref().is_some_and(|file| file.is_routed(receiver))
+        self.roots().any(|file| file.is_routed(receiver))
             || self.tocsin.as_ref().is_some_and(|file| file.escalates_to(receiver))
     }
 
@@ -232,7 +285,7 @@ impl Config {
     /// The warnings and file references of each file.
     pub fn remarks(&self) -> impl Iterator<Item = &Remarks> {
         let prometheus = self.prometheus.iter().map(|file| &file.remarks);
-        let alertmanager = self.alertmanager.iter().map(|file| &file.remarks);
+        let alertmanager = self.roots().map(|file| &file.remarks);
         prometheus.chain(alertmanager).chain(self.tocsin.iter().map(|file| &file.remarks))
     }
 
@@ -248,7 +301,7 @@ impl Config {
     pub fn lint(&self, now: Timestamp) -> Vec<Warning> {
         let entries = self.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
         let mut findings: Vec<_> = entries.flat_map(AlertmanagerConfig::cluster_ports).collect();
-        if let Some(file) = &self.alertmanager {
+        for file in self.roots() {
             findings.extend(lint::findings(file, |receiver| self.uses(receiver)));
             let rules = self.tocsin.as_ref().map_or(&[][..], |file| &file.escalations);
             findings.extend(lint::ended_intervals(file, rules, now));
@@ -264,14 +317,46 @@ impl Config {
         mode: MatcherMode,
         expand_env: bool,
     ) -> Result<Self, ConfigError> {
-        load(paths, &Self::default(), environment, mode, expand_env).map(|(config, _)| config)
+        load((paths, false), &Self::default(), environment, mode, expand_env)
+            .map(|(config, _)| config)
+    }
+}
+
+/// Checks the kind of the file that follows those in `config`.
+fn check_kind(
+    path: &Path,
+    kind: FileKind,
+    is_local: bool,
+    config: &Config,
+    previous: &Config,
+) -> Result<(), ConfigError> {
+    let (path, earlier) = (path.to_owned(), config.files.iter().find(|(seen, ..)| *seen == kind));
+    match (previous.files.get(config.files.len()), earlier) {
+        (Some((was, ..)), _) if *was != kind => {
+            Err(ConfigError::KindChanged { path, was: was.name(), is: kind.name() })
+        }
+        _ if is_local && kind != FileKind::Alertmanager => Err(ConfigError::at(
+            &Position::new(path.into(), 1, 1),
+            format!(
+                "--delivery.local-routes needs a file with `route` and `receivers`; pass a {} in --config.file",
+                kind.name()
+            ),
+        )),
+        (_, Some((_, first, _))) if !is_local && kind != FileKind::Tocsin => {
+            Err(ConfigError::DuplicateKind {
+                kind: kind.name(),
+                first: first.clone(),
+                second: path,
+            })
+        }
+        _ => Ok(()),
     }
 }
 
 /// Reads all files and reports their errors together. Each file must be of the same kind as in
 /// `previous`. Also returns the hash of their contents.
 fn load(
-    paths: &[PathBuf],
+    (paths, has_local_routes): (&[PathBuf], bool),
     previous: &Config,
     environment: &dyn Fn(&str) -> Option<String>,
     mode: MatcherMode,
@@ -290,22 +375,8 @@ fn load(
         digest.consume(&bytes);
 
         let parsed = FileKind::of(path, &text).and_then(|kind| {
-            if let Some((was, ..)) = previous.files.get(index).filter(|(was, ..)| *was != kind) {
-                return Err(ConfigError::KindChanged {
-                    path: path.clone(),
-                    was: was.name(),
-                    is: kind.name(),
-                });
-            }
-            if kind != FileKind::Tocsin
-                && let Some((_, first, _)) = config.files.iter().find(|(seen, ..)| *seen == kind)
-            {
-                return Err(ConfigError::DuplicateKind {
-                    kind: kind.name(),
-                    first: first.clone(),
-                    second: path.clone(),
-                });
-            }
+            let is_local = has_local_routes && index + 1 == paths.len();
+            check_kind(path, kind, is_local, &config, previous)?;
 
             config.files.push((kind, path.clone(), format!("{:x}", md5::compute(&bytes))));
             let input = Input::new(&text, lookup);
@@ -313,7 +384,7 @@ fn load(
                 FileKind::Prometheus => PrometheusConfig::parse(path, input, environment)
                     .map(|prometheus| config.prometheus = Some(Arc::new(prometheus))),
                 FileKind::Alertmanager => AlertmanagerFile::parse(path, input, mode)
-                    .map(|alertmanager| config.alertmanager = Some(Arc::new(alertmanager))),
+                    .and_then(|file| config.add_root(file)),
                 FileKind::Tocsin => {
                     tocsin_texts.push((path.as_path(), text.to_string()));
                     Ok(())
@@ -335,7 +406,7 @@ fn load(
     // They extend the `alertmanager.yml`, so they come last.
     if !tocsin_texts.is_empty() {
         let files = tocsin_texts.iter().map(|(path, text)| (*path, Input::new(text, lookup)));
-        let file = TocsinFile::join(files, mode, config.alertmanager.as_deref())?;
+        let file = TocsinFile::join(files, mode, &Vec::from_iter(config.roots()))?;
         config.tocsin = Some(Arc::new(file));
     }
 
@@ -565,7 +636,6 @@ mod tests {
         let two =
             Config::load(&paths, &|_| None, MatcherMode::default(), false).unwrap_err().to_string();
         assert!(two.contains("are both alertmanager.yml files"), "{two}");
-        assert!(two.contains("Local routes and a backup exclude each other"), "{two}");
     }
 
     #[test]

@@ -9,15 +9,6 @@ use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 use super::position::Position;
 use super::text_file;
 
-/// Two files with routes usually come from following two recipes.
-fn duplicate_advice(kind: &str) -> &'static str {
-    if kind != "alertmanager.yml" {
-        return "";
-    }
-    ". Local routes and a backup exclude each other: add the second channel to routes.yml, or move \
-     the local receivers to Alertmanager"
-}
-
 /// A configuration that cannot be used. Diagnostics display as one `file:line:column: key: message`
 /// line each and never contain a secret.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -29,7 +20,7 @@ pub enum ConfigError {
     #[error("{}", lines(.0))]
     Invalid(Vec<Diagnostic>),
     /// Two files were given of a kind that cannot be joined.
-    #[error("{} and {} are both {kind} files: pass at most one{}", .first.display(), .second.display(), duplicate_advice(.kind))]
+    #[error("{} and {} are both {kind} files: pass at most one in --config.file", .first.display(), .second.display())]
     DuplicateKind {
         /// `prometheus.yml` or `alertmanager.yml`.
         kind: &'static str,

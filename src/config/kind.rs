@@ -86,7 +86,7 @@ impl FileKind {
         let prometheus: Vec<_> =
             prometheus.into_iter().filter(|key| !shared.contains(key)).collect();
         let tocsin =
-            known_keys(|fields| TocsinFile::default().decode(fields, MatcherMode::default(), None));
+            known_keys(|fields| TocsinFile::default().decode(fields, MatcherMode::default(), &[]));
         let kinds = [
             (Self::Alertmanager, alertmanager),
             (Self::Prometheus, prometheus),

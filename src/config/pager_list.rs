@@ -19,6 +19,22 @@ pub struct PagerList {
 }
 
 impl PagerList {
+    /// Joins the lists of a repeated flag. `None` if there are none.
+    pub(crate) fn join(lists: &[Self]) -> Result<Option<Self>, String> {
+        let mut items = Vec::<(String, Regex)>::new();
+        for item in lists.iter().flat_map(|list| &list.items) {
+            if items.iter().all(|(text, _)| *text != item.0) {
+                items.push(item.clone());
+            }
+        }
+        (!lists.is_empty()).then(|| Self::of(items)).transpose()
+    }
+
+    fn of(items: Vec<(String, Regex)>) -> Result<Self, String> {
+        let patterns = Vec::from_iter(items.iter().map(|(_, regex)| regex.source()));
+        Ok(Self { regex: compile(&patterns.join("|"))?, items })
+    }
+
     pub(crate) fn contains(&self, receiver: &str, kind: &str) -> bool {
         self.regex.is_match(&format!("{receiver}/{kind}"))
     }
@@ -49,13 +65,11 @@ impl std::str::FromStr for PagerList {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let compile = |pattern: &str| Regex::matcher(pattern).map_err(|error| error.to_string());
         let mut compiled = Vec::new();
         for item in items(text).into_iter().map(str::trim) {
             compiled.push((item.to_owned(), compile(&pattern(item)?)?));
         }
-        let patterns = Vec::from_iter(compiled.iter().map(|(_, regex)| regex.source()));
-        Ok(Self { regex: compile(&patterns.join("|"))?, items: compiled })
+        Self::of(compiled)
     }
 }
 
@@ -63,6 +77,10 @@ impl fmt::Display for PagerList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&Vec::from_iter(self.items.iter().map(|(text, _)| text.as_str())).join(","))
     }
+}
+
+fn compile(pattern: &str) -> Result<Regex, String> {
+    Regex::matcher(pattern).map_err(|error| error.to_string())
 }
 
 fn is_type(name: &str) -> bool {

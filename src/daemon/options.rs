@@ -19,7 +19,7 @@ use super::flag_parsers::{
 use super::host::{memory, open_files};
 use super::storage::fallback_name;
 use super::telemetry::log::{LogFormat, LogLevel};
-use crate::config::{PagerList, SecretUrl};
+use crate::config::{Config, PagerList, SecretUrl};
 use crate::engine::{self, MatcherDefinition, Pagers, PagingFlags, StoreLimits};
 use crate::gossip::ClusterOptions;
 use crate::model::{
@@ -85,6 +85,11 @@ pub struct Options {
         default_value = "prometheus.yml",
         default_value_if("prometheus_url", ArgPredicate::IsPresent, None))]
     pub config_files: Vec<PathBuf>,
+
+    /// File with local routes, in the format of alertmanager.yml. They get every alert, beside the
+    /// Alertmanagers and a backup.
+    #[arg(long = "delivery.local-routes", help_heading = CONFIGURATION, value_name = "FILE")]
+    pub local_routes: Option<PathBuf>,
 
     /// When tocsin notifies the receivers of its alertmanager.yml. fallback: only for alerts that no
     /// Alertmanager accepts or delivers, or for all if tocsin does not forward. always: for all alerts.
@@ -375,8 +380,13 @@ pub struct Options {
 
     /// The Alertmanagers' integrations that wake a person, separated by commas: types such as
     /// pagerduty, or regexes for RECEIVER/INTEGRATION such as oncall/slack. tocsin pages the backup
-    /// if one of them misses an alert. Turns on --delivery.confirm.
+    /// if one of them misses an alert, or else tells the local routes. Turns on --delivery.confirm.
+    /// Repeatable.
     #[arg(long = "delivery.pagers", help_heading = DELIVERY, value_name = "LIST")]
+    pub pager_lists: Vec<PagerList>,
+
+    /// Those lists, joined.
+    #[arg(skip)]
     pub pagers: Option<PagerList>,
 
     /// Confirm that the Alertmanagers delivered each alert. If they did not, tocsin pages the
@@ -386,7 +396,7 @@ pub struct Options {
     #[arg(long = "delivery.confirm", help_heading = DELIVERY, num_args = 0..=1,
         require_equals = true, default_missing_value = "true", default_value_t = false,
         default_value_if("prometheus_url", ArgPredicate::IsPresent, "true"),
-        default_value_if("pagers", ArgPredicate::IsPresent, "true"),
+        default_value_if("pager_lists", ArgPredicate::IsPresent, "true"),
         action = clap::ArgAction::Set, value_name = "BOOL")]
     pub confirm: bool,
 
@@ -518,13 +528,29 @@ impl Default for Options {
 }
 
 impl Options {
-    /// Unsets the optional flags whose value is empty, which is their default in Alertmanager.
-    #[must_use]
-    pub fn without_empty_values(mut self) -> Self {
+    /// Joins repeated flags, and unsets the optional ones whose value is empty, which is their default
+    /// in Alertmanager.
+    pub fn normalized(mut self) -> anyhow::Result<Self> {
+        anyhow::ensure!(
+            self.local_routes.is_none() || self.local == DeliveryMode::Fallback,
+            "--delivery.local-routes cannot be combined with --delivery.local=always or shadow. \
+             Remove --delivery.local, and pass the file with the local routes only in \
+             --delivery.local-routes"
+        );
+        let pagers = PagerList::join(&self.pager_lists);
+        self.pagers =
+            pagers.map_err(|error| anyhow::anyhow!("--delivery.pagers: {error}"))?.or(self.pagers);
+
         self.web_config_file.take_if(|path| path.as_os_str().is_empty());
         self.cluster.tls_config.take_if(|path| path.as_os_str().is_empty());
         self.external_url.take_if(|url| url.is_empty());
-        self
+        Ok(self)
+    }
+
+    /// When tocsin notifies the receivers of the first root.
+    pub(crate) fn mode(&self, config: &Config) -> DeliveryMode {
+        let is_local = self.local_routes.is_some() && config.second_root.is_none();
+        if is_local { DeliveryMode::Always } else { self.local }
     }
 
     /// The flags that say what pages.
@@ -601,7 +627,8 @@ impl Options {
 
     /// The engine's options for the local routes called `name`.
     pub(crate) fn local_routes(&self, name: Arc<str>) -> engine::Options {
-        engine::Options { local_name: Some(name), ..self.delivery() }
+        let pagers = self.pagers.as_ref().map(|it| it.regex.source().to_owned());
+        engine::Options { local_name: Some(name), pagers, ..self.delivery() }
     }
 
     /// The engine's options for the backup called `name`.

@@ -46,7 +46,8 @@ impl Routing {
         for (index, (rules, plan)) in self.0.iter().enumerate() {
             let all = self.0.iter().map(|(rules, _)| rules.as_slice());
             let Some(received) = relabel_for_entry(rules, all, labels) else { continue };
-            for route in plan.routes.matching(&received) {
+            for route in plan.roots().iter().flat_map(|it| plan.routes.matching_in(*it, &received))
+            {
                 let integrations = plan.integrations_of(route);
                 receivers.extend(integrations.map(|id| (index, Arc::clone(&id.receiver))));
             }

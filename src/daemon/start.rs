@@ -279,7 +279,8 @@ async fn assemble(
     // Recover the last run's state and open the cluster sockets.
     let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
         recover(options, files).await?;
-    if options.local == DeliveryMode::Fallback {
+    let mode = options.mode(&wiring.delivery.borrow().config);
+    if mode == DeliveryMode::Fallback {
         wiring
             .upstream
             .edits

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::engine::Engine;
 use super::report::Report;
+use super::routing::root::Root;
 use super::store::alerts::{AlertSlot, Capacity, HashedAlert, Origin, PutResult};
 use super::store::origin::Origins;
 use crate::engine::store::ends::Audience;
@@ -35,7 +36,11 @@ impl Engine {
         }
 
         self.backup_on_push_stored(now, &put);
-        self.delivery.put(now, put.slot, id, &merged, put.change);
+        self.delivery.put(now, Root::First, put.slot, id, &merged, put.change);
+        if self.delivery.plan.as_ref().is_some_and(|plan| plan.has_second_root()) {
+            let local = self.alerts.at(put.slot)?.state(Audience::SecondRoot);
+            self.delivery.put(now, Root::Second, put.slot, id, &local, put.second_change);
+        }
         self.backup_on_push_grouped(now, id, &merged, &put);
 
         let PutResult { received: alert, change, previous, .. } = put;
@@ -59,7 +64,7 @@ impl Engine {
         let (Some(stored), Some(plan)) = (self.alerts.at(slot), self.delivery.plan.clone()) else {
             return;
         };
-        self.delivery.put(now, slot, stored.id, &stored.state(Audience::Routes), None);
+        self.delivery.put(now, Root::First, slot, stored.id, &stored.state(Audience::Routes), None);
         self.delivery.inhibitor.update(&plan, stored.id, &stored.state(Audience::Inhibition));
     }
 

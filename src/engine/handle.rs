@@ -9,8 +9,7 @@ use super::persist::delivery_record::DeliveryRecord;
 use super::persist::record;
 use super::report::Report;
 use super::routing::plan::Plan;
-use crate::engine::store::ends::Audience;
-use crate::model::{Alert, AlertId, Destination, ForwardOutcome, Silence, Timestamp};
+use crate::model::{Destination, ForwardOutcome, Silence, Timestamp};
 
 impl Engine {
     /// Returns the record that must be durable before timer-driven requests are sent, so that
@@ -270,13 +269,7 @@ impl Engine {
     }
 
     pub(super) fn apply_plan(&mut self, now: Timestamp, plan: Arc<Plan>) {
-        let mut alerts: Vec<(AlertId, Arc<Alert>)> =
-            self.alerts.iter().map(|stored| (stored.id, stored.state(Audience::Routes))).collect();
-        alerts.sort_unstable_by_key(|(id, _)| *id);
-        self.delivery.apply_plan(now, Arc::clone(&plan), &alerts);
-        for stored in self.alerts.iter().filter(|stored| stored.outlives_timeout()) {
-            self.delivery.inhibitor.update(&plan, stored.id, &stored.state(Audience::Inhibition));
-        }
+        self.delivery.apply_plan(now, plan, &self.alerts);
         self.backup_on_plan(now);
     }
 

@@ -10,7 +10,7 @@ use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
 use super::routing::plan::Plan;
 use super::store::alerts::{Capacity, HashedAlert, Origin, StoredAlert};
-use super::store::ends::Grace;
+use super::store::ends::{Grace, Reach};
 use super::store::eviction::Exhausted;
 use super::store::origin::{Origins, lacks_start};
 use super::store::rule_engines;
@@ -112,8 +112,8 @@ impl Engine {
     fn is_in_grace(&self, stored: &StoredAlert, now: Timestamp) -> bool {
         stored.phase == Change::Firing
             && stored.end(Audience::Sender) <= now
-            && stored.end(Audience::Sender) < stored.end(Audience::Routes)
-            && self.delivery.grace.is_firing(stored, now)
+            && stored.end(Audience::Sender) < stored.end(Audience::Anyone)
+            && self.delivery.grace.is_firing(&(stored, Audience::Anyone), now)
     }
 
     /// Gives pushed alerts their times and hashes.
@@ -152,23 +152,31 @@ impl Engine {
             return;
         }
 
-        let mut is_local = !is_only_path && self.limits.timeout_grace.is_none();
+        let mut reach = match plan {
+            _ if is_only_path || self.limits.timeout_grace.is_some() => Reach::Everyone,
+            Some(plan) if plan.has_second_root() => Reach::SecondRoot,
+            _ => Reach::Routes,
+        };
         if new.alert.is_resolved_at(new.alert.updated_at) {
             let Some(firing) = self.extended_firing(&new.alert) else { return };
             // It may be a real resolve, which must not reopen an incident that has timed out.
-            is_local |= !firing.fires(Audience::Alertmanagers, new.alert.updated_at);
-            new.is_only_path &= !is_local;
+            if reach == Reach::Everyone
+                && !firing.fires(Audience::Alertmanagers, new.alert.updated_at)
+            {
+                (reach, new.is_only_path) = (Reach::Routes, false);
+            }
         }
-        new.grace = Grace { is_local, ..Grace::NONE }.with_length(grace);
+        new.grace = Grace { reach, ..Grace::NONE }.with_length(grace);
     }
 
     /// The firing whose end an expired push moves forward. That is a resend that has waited in its
     /// sender's queue, or else a resolve, which Prometheus soon repeats unchanged.
     fn extended_firing(&self, expired: &Alert) -> Option<&StoredAlert> {
         self.alerts.get(&expired.labels).filter(|stored| {
-            (stored.origin, stored.phase) == (Origin::RuleEngine, Change::Firing)
+            stored.origin == Origin::RuleEngine
+                && stored.was_pushed_firing(Audience::Anyone)
                 && stored.end(Audience::Sender) < expired.ends_at
-                && self.delivery.grace.is_firing(*stored, expired.updated_at)
+                && self.delivery.grace.is_firing(&(*stored, Audience::Anyone), expired.updated_at)
         })
     }
 

@@ -75,6 +75,7 @@ pub use routing::alertmanager_entry::{EntryDefinition, EntryKey};
 pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, PlanDefinition};
 pub use routing::plan::Plan;
 pub use routing::role::{Mode, Role};
+pub use routing::root::Root;
 pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;
 pub use store::alerts::StoredAlert;

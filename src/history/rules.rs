@@ -74,7 +74,7 @@ impl Rules {
     /// Collects the rules of all configuration files.
     #[must_use]
     pub fn of(config: &Config, plan: Option<Arc<Plan>>) -> Self {
-        let mut tables = config.alertmanager.as_deref().map(RuleTables::new).unwrap_or_default();
+        let mut tables = RuleTables::new(config.roots());
         let alertmanagers = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
         tables.alertmanagers = alertmanagers.map(|entry| (entry.hash(), entry.clone())).collect();
         Self(Arc::new(RuleTables {
@@ -91,11 +91,7 @@ impl Rules {
         plan: Option<Arc<Plan>>,
         forwards: bool,
     ) -> Self {
-        Self(Arc::new(RuleTables {
-            plan,
-            forwards,
-            ..file.map(RuleTables::new).unwrap_or_default()
-        }))
+        Self(Arc::new(RuleTables { plan, forwards, ..RuleTables::new(file) }))
     }
 
     /// Returns these rules if they belong to `plan`. Otherwise returns the rules of `plan` without
@@ -105,9 +101,9 @@ impl Rules {
         if self.0.plan.as_ref() == plan {
             return self.clone();
         }
-        let routes = plan.iter().flat_map(|plan| plan.routes.iter().enumerate());
-        let routes = routes.map(|(index, route)| Rule {
-            text: route_text(index, &route.matchers),
+        let routes = plan.iter().flat_map(|plan| plan.routes.iter().zip(&plan.definition().routes));
+        let routes = routes.enumerate().map(|(index, (route, definition))| Rule {
+            text: route_text(index == definition.parent, &route.matchers),
             ..Rule::default()
         });
         Self::assemble(plan.cloned(), routes.collect(), Vec::new(), self.0.forwards)
@@ -180,7 +176,7 @@ impl Rules {
 
     #[must_use]
     pub fn new(file: &AlertmanagerFile) -> Self {
-        Self(Arc::new(RuleTables::new(file)))
+        Self(Arc::new(RuleTables::new([file])))
     }
 
     /// Returns the escalation rule behind the route at `index`, if that route is derived.
@@ -192,6 +188,12 @@ impl Rules {
             file: rule.file.to_string(),
             line: rule.line,
         })
+    }
+
+    /// Returns true if the route at `index` is the backup's.
+    pub(super) fn is_backup(&self, index: Option<usize>) -> bool {
+        let route = self.plan().zip(index).and_then(|(plan, index)| plan.routes.get(index));
+        route.is_some_and(|route| route.options.role.is_backup())
     }
 
     /// Returns the index of a derived route's source, and any other index unchanged.
@@ -221,7 +223,7 @@ impl Rules {
     /// Iterates over the route indexes from `index` up to the root.
     pub fn ancestors(&self, index: usize) -> impl Iterator<Item = usize> {
         std::iter::successors(Some(index), |index| {
-            self.0.routes.get(*index).filter(|_| *index > 0).map(|(parent, ..)| *parent)
+            self.0.routes.get(*index).map(|(parent, ..)| *parent).filter(|parent| parent < index)
         })
     }
 
@@ -255,13 +257,12 @@ impl Rules {
 }
 
 impl RuleTables {
-    fn new(file: &AlertmanagerFile) -> Self {
+    fn new<'a>(roots: impl IntoIterator<Item = &'a AlertmanagerFile>) -> Self {
         let mut tables = Self::default();
-        push_route(&mut tables, 0, &file.route);
-        tables.inhibit_rules = file
-            .inhibit_rules
-            .iter()
-            .map(|rule| {
+        for file in roots {
+            let root = tables.routes.len();
+            push_route(&mut tables, root, &file.route);
+            tables.inhibit_rules.extend(file.inhibit_rules.iter().map(|rule| {
                 let source = &rule.source_matchers;
                 let target = &rule.target_matchers;
                 let text = if rule.name.is_empty() {
@@ -270,8 +271,8 @@ impl RuleTables {
                     rule.name.clone()
                 };
                 Rule::new(text, &rule.position)
-            })
-            .collect();
+            }));
+        }
         tables
     }
 }
@@ -280,7 +281,7 @@ impl RuleTables {
 fn push_route(tables: &mut RuleTables, parent: usize, config: &RouteConfig) {
     let index = tables.routes.len();
     let intervals = config.mute_time_intervals.iter().chain(&config.active_time_intervals);
-    let text = route_text(index, &config.matchers);
+    let text = route_text(index == parent, &config.matchers);
     tables.routes.push((parent, Rule::new(text, &config.position), intervals.cloned().collect()));
     for child in &config.routes {
         push_route(tables, index, child);
@@ -288,8 +289,8 @@ fn push_route(tables: &mut RuleTables, parent: usize, config: &RouteConfig) {
 }
 
 /// Describes a route by its matchers, without braces: `a="b",c="d"`.
-fn route_text(index: usize, matchers: &Matchers) -> String {
-    if index == 0 {
+fn route_text(is_root: bool, matchers: &Matchers) -> String {
+    if is_root {
         return Rule::ROOT_ROUTE.to_owned();
     }
     let text = matchers.to_string();

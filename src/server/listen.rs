@@ -44,7 +44,9 @@ pub(super) fn is_standalone(options: &Options) -> bool {
     let kind = |path: &PathBuf| FileKind::of(path, &text_file::read(path).ok()?).ok();
     let kinds =
         options.config_files.iter().map(kind).filter(|kind| *kind != Some(FileKind::Tocsin));
-    options.prometheus_url.is_none() && kinds.eq([Some(FileKind::Alertmanager)])
+    options.prometheus_url.is_none()
+        && options.local_routes.is_none()
+        && kinds.eq([Some(FileKind::Alertmanager)])
 }
 
 /// Standalone, tocsin listens on Alertmanager's port. A sidecar listens on loopback, and on a Unix

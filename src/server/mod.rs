@@ -34,7 +34,7 @@ pub(crate) fn run(options: Options) -> anyhow::Result<ExitCode> {
     start_logging(options.log_level, options.log_format).context("cannot start logging")?;
     until_signalled(async |stop| {
         let files = Disk::in_storage(&options.storage_path);
-        serve_until(options.without_empty_values(), files, stop).await.map(|()| ExitCode::SUCCESS)
+        serve_until(options.normalized()?, files, stop).await.map(|()| ExitCode::SUCCESS)
     })
 }
 

@@ -73,7 +73,7 @@ receivers:
 
 resume_alertmanager() {
   sudo systemctl start prometheus-alertmanager
-  retry curl -fsS localhost:9093/-/ready
+  retry curl -fsS -u prometheus:PASSWORD localhost:9093/-/ready
 }
 
 # Starts Prometheus with the rules of `rules 0`. It sends only to Alertmanager.
@@ -91,6 +91,14 @@ prepare_host() {
   sudo install /share/checkout/tests/deployment/job.sh /usr/local/bin/export-orders
 }
 
+# The steps of the setup that every host needs.
+set_up_forwarding() {
+  guide_install_the_service
+  guide_connect_a_switch
+  guide_list_your_alertmanagers
+  guide_check_forwarding
+}
+
 # Edits the file $1 as the guide says, so that it contains $2.
 save() {
   case $1 in
@@ -98,7 +106,11 @@ save() {
     'alertmanager.yml, additions')
       grep '^    - ' <<<"$2" | sudo sed -i '/^  routes:$/r /dev/stdin' /etc/prometheus/alertmanager.yml
       sed -n '/^  - /p' <<<"$2" | sudo sed -i '/^receivers:$/r /dev/stdin' /etc/prometheus/alertmanager.yml
-      curl -fsS -X POST localhost:9093/-/reload
+      sudo systemctl reload prometheus-alertmanager
+      ;;
+    '/etc/prometheus/prometheus.yml, additions')
+      sudo sed -i /^rule_files/d "${1%,*}"
+      sudo tee -a "${1%,*}" <<<"${2/rule_files:/$'rule_files:\n  - rules.yml'}"
       ;;
     /etc/prometheus/prometheus.yml) sudo tee "$1" <<<"$2rule_files: [rules.yml]" ;;
     *) sudo tee "$1" <<<"$2" ;;
@@ -108,6 +120,6 @@ save() {
 # Pushes the alert $1 to the service, without a retry.
 push() { curl -fsS --max-time 300 localhost:9095/api/v2/alerts --json "[{\"labels\": {\"alertname\": \"$1\"}}]"; }
 
-is_forwarded() { prints "\"$1\"" curl -fsS localhost:9093/api/v2/alerts; }
+is_forwarded() { prints "\"$1\"" curl -fsS -u prometheus:PASSWORD localhost:9093/api/v2/alerts; }
 
 service_property() { systemctl show tocsin --value --property="$1"; }

@@ -12,7 +12,7 @@ def command(language: str, text: str) -> str:
         case "yaml" | "ini":
             return f"save {shlex.quote(first.removeprefix('# '))} {shlex.quote(rest)}\n"
         case "console":
-            expected = rest.splitlines()[0].strip("…")
+            expected = rest.splitlines()[0].strip("…").split("…")[0]
             return f"retry prints {shlex.quote(expected)} {first.removeprefix('$ ')}\n"
         case "sh" | "text":
             return ":\n"
@@ -20,10 +20,11 @@ def command(language: str, text: str) -> str:
 
 
 def functions(page: str) -> str:
-    """The section "Page a backup with systemd" becomes `guide_page_a_backup_with_systemd`."""
+    """The section "2. Configure the backup" becomes `guide_configure_the_backup`. It includes its subsections."""
     script = ""
-    for section in page.split("\n## ")[1:]:
-        name = re.sub(r"\W", "_", section.splitlines()[0].lower())
+    sections = page.split("\n## ")[1:]
+    for section in sections + [part for section in sections for part in section.split("\n### ")[1:]]:
+        name = re.sub(r"\W", "_", section.splitlines()[0].lstrip("0123456789. ").lower())
         blocks = re.findall(r"^```(\w+)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
         if blocks:
             body = "".join(command(language, text) for language, text in blocks)

@@ -16,7 +16,8 @@ import guide
 from guest import Guest, ScriptError
 
 HERE = Path(__file__).resolve().parent
-GUIDES = ["scripts.md", "backup/README.md", "install.md", "kubernetes.md", "notifier/README.md"]
+# Of two sections with the same name, the later one counts.
+GUIDES = ["scripts.md", "backup/README.md", "install.md", "kubernetes.md", "setup.md"]
 
 
 def script_of(scenario: str) -> str:

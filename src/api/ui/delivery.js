@@ -51,13 +51,14 @@ function partDetails({ id, name, findings }, queues, { pagers }) {
   const list = general.length > 0 && html`<ul class="list">${general.map(finding => html`<li>${findingLine(finding)}</li>`)}</ul>`;
   const isWorstInTable = Boolean(findings[0]?.member);
   // A shadow's receivers get nothing, so they are no part of the path.
-  const hasReceivers = id === (queues.shadow ? 'tocsin' : 'receivers') && queues.receivers.length > 0;
+  const partOf = one => (one.localRoutes ? 'localroutes' : 'receivers');
+  const receivers = queues.receivers.filter(one => id === (queues.shadow ? 'tocsin' : partOf(one)));
   return html`
     <section class="part-details" aria-label="Details">
       <h2 class="section">${name}</h2>
       ${id === 'tocsin' && pendingList(queues)}
       ${!isWorstInTable && list}
-      ${hasReceivers && receiverTable(queues, findings)}
+      ${receivers.length > 0 && receiverTable({ ...queues, receivers }, findings)}
       ${id === 'tocsin' && [serverFacts(queues), dropList(queues.relabelDrops)]}
       ${id === 'alertmanagers' && forwarding(queues, findings)}
       ${id === 'pagers' && pagers.length > 0 && pagerTable(pagers, findings)}

@@ -17,7 +17,7 @@ export const routes = {
   show: (feed, { params }) => {
     const answer = feed.get('routes');
     if (!answer.data) return waitingFor(answer);
-    const { tree, matched, notifies, alertmanagers, hints, answer: sentences } = answer.data;
+    const { tree, matched, notifies, alertmanagers, localRoutes, hints, answer: sentences } = answer.data;
     const type = event => replaceLink(linkHere({ filter: event.target.value, relabeled: null }));
     return html`
       <div class="title"><h1>Routes</h1></div>
@@ -28,6 +28,7 @@ export const routes = {
       </label>
       <div class="hints" role="status">${hints.map(caution)}${sentences.map(text => html`<p>${text}</p>`)}</div>
       ${alertmanagers.map((one, index) => routeTable(alertmanagerTitle(index, alertmanagers.length), one))}
+      ${localRoutes && routeTable("tocsin's local routes", localRoutes)}
       ${tree && routeTable(ownTitle(notifies, alertmanagers), { tree, matched })}
       ${notifies === 'fallback' && !alertmanagers.length && html`<p class="faint">tocsin has not read Alertmanager's routes.</p>`}
     `;

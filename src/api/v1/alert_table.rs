@@ -145,7 +145,7 @@ pub(super) struct Entry {
     pub(super) severity: Severity,
     pub(super) starts_at: Timestamp,
     /// The inhibition rules whose target matchers the alert matches.
-    targets: Arc<[Target]>,
+    pub(super) targets: Arc<[Target]>,
     /// An index into [`AlertTable::rows`].
     pub(super) row: usize,
     memberships: Range<usize>,
@@ -215,13 +215,13 @@ impl AlertTable {
 
             let targets =
                 live.targets(alert, before.map(|(before, entry)| (&*before.live, &entry.targets)));
-            let held = live.mute_reason_with_targets(alert, &targets).or_else(|| {
+            let held = live.mute_reason(alert, &targets).or_else(|| {
                 let silences = upstream.as_ref()?.muting(&alert.alert).iter();
                 silences.max_by_key(|silence| silence.ends_at).cloned().map(MuteReason::Silenced)
             });
             let acknowledgement = live.acknowledgement(alert).cloned();
-            let is_muted = !alert.is_covered
-                && muted_in_all(groups().map(|group| muted[group].as_ref())).is_some();
+            let active = groups().filter(|group| !live.groups[*group].leaves(alert));
+            let is_muted = muted_in_all(active.map(|group| muted[group].as_ref())).is_some();
             let states =
                 confirmation.as_ref().map_or(&[][..], |it| it.states.of(&alert.alert.labels));
 

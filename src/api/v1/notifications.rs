@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 
 use super::alert_table::{AlertTable, Entry, who_notifies};
 use crate::engine::{
-    ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus, Withheld,
+    ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus, Root, Withheld,
 };
 use crate::model::{
     Confirmation, ConfirmationState, ConfirmationSubject, FiringFacts, Progress, Timestamp,
@@ -114,7 +114,8 @@ fn count(summaries: &mut Summaries, state: LineState, name: impl Into<Arc<str>>)
 /// will be, and what mutes them.
 pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notification> {
     let (mut own, mut upstream) = (Summaries::new(), Summaries::new());
-    let has_both_paths = table.live.has_both_paths();
+    let has_second_root = table.live.delivery.iter().any(|it| it.plan().has_second_root());
+    let has_both_paths = table.live.has_both_paths() || has_second_root;
     for index in indexes {
         let (alert, entry) = (&table.live.alerts[*index], &table.entries[*index]);
         let is_forwarded = add(&mut own, table, alert, entry);
@@ -243,16 +244,15 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         }
         None => {}
     }
-    match table.live.withheld(alert.id) {
-        Some(Withheld::Inhibited { source }) => {
-            count(summaries, LineState::Inhibited, Arc::clone(source));
-            return false;
-        }
-        Some(Withheld::TimeMuted { interval }) => {
-            count(summaries, LineState::Muted, Arc::clone(interval));
-            return false;
-        }
-        _ => {}
+
+    // The Alertmanagers' rules keep the alert from the backup, but not from local routes.
+    let withheld = match table.live.withheld(alert.id) {
+        Some(Withheld::Inhibited { source }) => Some((LineState::Inhibited, source)),
+        Some(Withheld::TimeMuted { interval }) => Some((LineState::Muted, interval)),
+        _ => None,
+    };
+    if let Some((state, by)) = withheld {
+        count(summaries, state, Arc::clone(by));
     }
 
     if let Some(acknowledgement) = &entry.acknowledgement {
@@ -261,9 +261,19 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         summary.at = summary.at.max(Some(acknowledgement.starts_at));
     }
 
-    let mut is_forwarded = table.live.delivery.is_none() || alert.is_covered;
+    let mut is_forwarded =
+        table.live.delivery.is_none() || (alert.is_covered && withheld.is_none());
+    let mut inhibitor = None;
     for (group, member, muted) in table.groups(entry) {
-        if let Some(muted) = muted.filter(|_| !group.leaves(alert)) {
+        let root = table.live.root_of(group);
+        if withheld.is_some() && root == Root::First {
+            continue;
+        }
+        if let Some(MuteReason::Inhibited(by)) =
+            table.live.mute_reason_in(root, alert, &entry.targets)
+        {
+            inhibitor = Some(by);
+        } else if let Some(muted) = muted.filter(|_| !group.leaves(alert)) {
             let summary = count(summaries, LineState::Muted, muted.names.as_str());
             summary.until = summary.until.max(muted.until);
             summary.outside = muted.is_outside;
@@ -272,6 +282,9 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         } else {
             is_forwarded |= add_receiver(summaries, group, alert, member);
         }
+    }
+    if let Some(by) = inhibitor {
+        count(summaries, LineState::Inhibited, by.name());
     }
     is_forwarded
 }

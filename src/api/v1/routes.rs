@@ -13,7 +13,7 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::config::IntakeRules;
 use crate::daemon::Handle;
-use crate::engine::{Mode, Paging, Plan, Route};
+use crate::engine::{Mode, Paging, Plan, Root, Route};
 use crate::model::{
     GroupBy, LabelSet, MatchType, Matcher, MatcherMode, format_duration, format_label_set,
 };
@@ -47,9 +47,12 @@ pub(crate) async fn show(
         let routed =
             stored.as_ref().filter(|labels| own.is_some_and(|own| gets(own, labels, paging)));
         let mut body = match own {
-            Some(plan) => routes(plan, routed.cloned(), None),
+            Some(plan) => routes(plan, Root::First, routed.cloned(), None),
             None => json!({ "tree": null, "matched": [] }),
         };
+        if let Some(plan) = own.filter(|plan| plan.has_second_root()) {
+            body["localRoutes"] = routes(plan, Root::Second, stored.clone(), None);
+        }
         body["notifies"] = json!(Mode::of(own).who());
         body["alertmanagers"] =
             plans.iter().map(|plan| alertmanager_routes(plan, stored.as_ref(), paging)).collect();
@@ -115,17 +118,23 @@ fn destinations(labels: &LabelSet, own: Option<&Plan>, paging: Option<&Paging>) 
     }
 
     let Some(own) = own else { return sentences };
-    let receivers = own.receivers_of(labels).into_iter().map(|name| {
-        format!("{name}{}", if discards(own, &name) { " (no integrations)" } else { "" })
-    });
-    let receivers = Vec::from_iter(receivers).join(", ");
-    sentences.push(if !gets(own, labels, paging) {
-        "The backup does not cover it, because it pages no one.".to_owned()
-    } else if own.has_backup() {
-        format!("The backup covers it: if Alertmanager fails, tocsin routes it to {receivers}.")
-    } else {
-        format!("tocsin routes it to {receivers}.")
-    });
+    for &root in own.roots() {
+        let routes = own.routes.matching_in(root, labels).into_iter();
+        let receivers = routes.filter_map(|route| own.routes.get(route)).map(|route| {
+            let name = &route.options.receiver;
+            format!("{name}{}", if discards(own, name) { " (no integrations)" } else { "" })
+        });
+        let receivers = Vec::from_iter(receivers).join(", ");
+        sentences.push(if root == Root::Second {
+            format!("The local routes send it to {receivers}.")
+        } else if !gets(own, labels, paging) {
+            "The backup does not cover it, because it pages no one.".to_owned()
+        } else if own.has_backup() {
+            format!("The backup covers it: if Alertmanager fails, tocsin routes it to {receivers}.")
+        } else {
+            format!("tocsin routes it to {receivers}.")
+        });
+    }
     sentences
 }
 
@@ -142,18 +151,24 @@ fn alertmanager_routes(
     let entries = paging.into_iter().flat_map(Paging::entries);
     let entries = entries.filter(|entry| entry.plans().contains(plan));
     let received = entries.filter_map(|entry| entry.receives(stored?));
-    routes(plan, received, paging.filter(|paging| paging.flags().pagers.regex().is_some()))
+    routes(
+        plan,
+        Root::First,
+        received,
+        paging.filter(|paging| paging.flags().pagers.regex().is_some()),
+    )
 }
 
 /// With `paging`, each route says whether it leads to a pager.
 fn routes(
     plan: &Plan,
+    root: Root,
     alerts: impl IntoIterator<Item = LabelSet>,
     paging: Option<&Paging>,
 ) -> Value {
-    let matched = alerts.into_iter().flat_map(|labels| plan.routes.matching(&labels));
+    let matched = alerts.into_iter().flat_map(|labels| plan.routes.matching_in(root, &labels));
     let matched = matched.filter_map(|index| plan.routes.get(index)).map(|route| &route.id);
-    json!({ "tree": tree(plan, 0, paging), "matched": matched.collect::<Vec<_>>() })
+    json!({ "tree": tree(plan, plan.routes.of(root).start, paging), "matched": matched.collect::<Vec<_>>() })
 }
 
 /// Reads `=` matchers as a label set.

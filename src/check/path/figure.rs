@@ -18,6 +18,10 @@ pub(super) fn of(
         PartId::Alertmanagers => alertmanagers(worst, facts),
         PartId::Pagers => pagers(worst, failing(findings), verdict.pagers.len()),
         PartId::Receivers => receivers(worst, failing(findings), facts),
+        PartId::LocalRoutes => match failing(findings) {
+            0 => None,
+            failing => share_failing(failing, facts.local_integrations.len()),
+        },
     };
 
     figure.unwrap_or_else(|| match worst.status {

@@ -31,6 +31,7 @@ impl PagingPath {
             (PartId::Alertmanagers, "Alertmanagers"),
             (PartId::Pagers, "Pagers"),
             (PartId::Receivers, facts.receivers_name()),
+            (PartId::LocalRoutes, "Receivers"),
         ];
         let mut by_part = findings::by_part(&shown.links, verdict, facts);
         let mut parts = Vec::new();
@@ -80,6 +81,7 @@ impl PartId {
             LinkId::Alertmanagers => Self::Alertmanagers,
             LinkId::Pagers | LinkId::Confirmation => Self::Pagers,
             LinkId::Mode | LinkId::Receivers => Self::Receivers,
+            LinkId::LocalRoutes => Self::LocalRoutes,
         }
     }
 }

@@ -16,7 +16,10 @@ pub enum LinkId {
     Pagers,
     Confirmation,
     Coverage,
+    /// The first root's: the backup, if there is one.
     Receivers,
+    /// The receivers of the local routes beside a backup.
+    LocalRoutes,
     Peers,
     Storage,
     Heartbeat,
@@ -61,6 +64,7 @@ impl Link {
             | LinkId::Confirmation
             | LinkId::Coverage
             | LinkId::Receivers
+            | LinkId::LocalRoutes
             | LinkId::Peers
             | LinkId::Other(_) => None,
         }

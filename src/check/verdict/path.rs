@@ -43,6 +43,8 @@ pub(crate) enum PartId {
     Senders,
     /// tocsin's own, which are usually the backup.
     Receivers,
+    /// Those of the local routes beside a backup.
+    LocalRoutes,
     Pagers,
 }
 

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::subscriber::NoSubscriber;
 
 use super::listen;
-use crate::daemon::{DeliveryMode, Options};
+use crate::daemon::Options;
 use crate::journal::Disk;
 use crate::net::{ListenAddress, Listener};
 use crate::server::listen::bind;
@@ -23,10 +23,8 @@ pub(super) async fn notifier(
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     let options = Options {
-        config_files: ["prometheus.yml", "alertmanager.yml"]
-            .map(|name| directory.join(name))
-            .into(),
-        local: DeliveryMode::Always,
+        config_files: vec![directory.join("prometheus.yml")],
+        local_routes: Some(directory.join("alertmanager.yml")),
         storage_path: directory.join("data"),
         listen_addresses: vec![ListenAddress::Unix(socket.to_owned())],
         ..Options::default()

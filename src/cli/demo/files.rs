@@ -32,7 +32,7 @@ pub(super) fn write(directory: &Path, stand_ins: SocketAddr) -> anyhow::Result<(
     Ok(())
 }
 
-/// Turns the written files into a sidecar's: it forwards to `alertmanager`, and has a backup.
+/// Turns the written files into a sidecar's: it forwards to `alertmanager`, and has local routes and a backup.
 pub(super) fn write_sidecar(
     directory: &Path,
     alertmanager: SocketAddr,
@@ -40,6 +40,14 @@ pub(super) fn write_sidecar(
 ) -> std::io::Result<()> {
     let targets = format!("- targets: ['{alertmanager}']\n");
     std::fs::write(directory.join("examples/alertmanagers.yml"), targets)?;
+    let routes = format!(
+        "route: {{receiver: discard, group_by: [alertname], group_wait: 1s, group_interval: 2s, \
+         routes: [{{matchers: [severity=critical], receiver: status}}]}}\n\
+         receivers: [{{name: discard}}, \
+         {{name: status, webhook_configs: [{{url: 'http://{stand_ins}/status'}}]}}]\n"
+    );
+    std::fs::write(directory.join("routes.yml"), routes)?;
+
     // Unlike a plain webhook, the preset sends the page as a person would read it.
     let backup = format!(
         "route: {{receiver: backup, group_by: [alertname], group_wait: 1s, group_interval: 2s}}\n\

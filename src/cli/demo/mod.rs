@@ -150,6 +150,7 @@ async fn run_sidecar(
 fn options(directory: &Path, prometheus: SocketAddr) -> anyhow::Result<Options> {
     Ok(Options {
         config_files: ["prometheus.yml", "fallback.yml"].map(|name| directory.join(name)).into(),
+        local_routes: Some(directory.join("routes.yml")),
         storage_path: directory.join("data"),
         prometheus_url: Some(format!("http://{prometheus}").parse()?),
         pagers: Some(PAGERS.parse().map_err(anyhow::Error::msg)?),
@@ -261,9 +262,9 @@ Wrote the demo's configuration to {directory}. Start the simulated environment:
 Then start tocsin in another terminal:
 
   {program} --config.file={directory}/prometheus.yml \
---config.file={directory}/alertmanager.yml \\
+--delivery.local-routes={directory}/alertmanager.yml \\
     --config.file={directory}/tocsin.yml \\
-    --storage.path={directory}/data --web.listen-address={TOCSIN} --delivery.local=always
+    --storage.path={directory}/data --web.listen-address={TOCSIN}
 
 To use your own setup, list your Alertmanagers in examples/alertmanagers.yml and your receivers
 in alertmanager.yml."

@@ -24,7 +24,8 @@ use crate::model::{Timestamp, printable};
 pub(super) const ALERTMANAGER: &str = "alertmanager";
 pub(super) const PAGER: &str = "pager";
 pub(super) const CHAT: &str = "chat";
-const NAMES: [&str; 5] = [ALERTMANAGER, PAGER, CHAT, "lead", "backup"];
+pub(super) const STATUS: &str = "status";
+const NAMES: [&str; 6] = [ALERTMANAGER, PAGER, CHAT, STATUS, "lead", "backup"];
 const MAX_BODY_BYTES: usize = 16 << 20;
 
 pub(super) struct StandIns {

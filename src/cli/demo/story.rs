@@ -8,7 +8,7 @@ use http::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::stand_ins::{PAGER, StandIns};
+use super::stand_ins::{PAGER, STATUS, StandIns};
 use super::{PAGERS, endpoint, is_interactive, print_line, program, request};
 use crate::check::Verdict;
 use crate::client::{Client, Endpoint, PushOptions};
@@ -28,7 +28,8 @@ pub(super) async fn tell(
     print_line(&format!(
         "\ntocsin also pages a backup when Alertmanager does not.\n\n\
          Here it is the sidecar of a simulated Prometheus, whose Alertmanager notifies pager and chat.\n\
-         tocsin runs with --delivery.pagers={PAGERS}, and its fallback.yml has one receiver, backup."
+         tocsin runs with --delivery.pagers={PAGERS}, and its fallback.yml has one receiver, backup.\n\
+         Its local routes post each critical alert to {STATUS}."
     ));
     if is_interactive() {
         print_line(&format!(
@@ -36,7 +37,7 @@ pub(super) async fn tell(
         ));
     }
 
-    print_line("\n4. tocsin sends a test notification to the backup.");
+    print_line("\n4. tocsin sends a test notification to the backup and to the local receiver.");
     let api = endpoint(tocsin)?;
     request(&api, Method::POST, "/api/v1/check/drill").await?;
     let check =
@@ -48,13 +49,14 @@ pub(super) async fn tell(
 
     print_line("\n6. Alertmanager's pager breaks, and ShopDown fires.");
     stand_ins.set_failing(PAGER, true);
-    for (state, narration) in [
-        ("overdue", "7. Alertmanager accepted ShopDown, and has not notified pager."),
-        ("notified", "8. Backup paged: tocsin sent the page instead."),
+    for (receiver, state, narration) in [
+        (STATUS, "notified", "   A local route has posted it to status, which wakes no one."),
+        (PAGER, "overdue", "7. Alertmanager accepted ShopDown, and has not notified pager."),
+        ("backup", "notified", "8. Backup paged: tocsin sent the page instead."),
     ] {
         let has_state = |rows: &Value| {
             let mut lines = rows["groups"][0]["notifications"].as_array().into_iter().flatten();
-            lines.any(|line| line["state"] == state)
+            lines.any(|line| line["state"] == state && line["receiver"] == receiver)
         };
         until(&api, "/api/v1/groups?text=ShopDown", has_state).await?;
         print_line(&format!("\n{narration}"));

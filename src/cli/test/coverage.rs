@@ -8,7 +8,7 @@ use super::cases::{Case, TestAlert};
 use super::simulation::Simulation;
 use crate::cli::dry_run::load;
 use crate::config::ExpectedAlertConfig;
-use crate::engine::{EscalationDefinition, Plan};
+use crate::engine::{EscalationDefinition, Plan, Root};
 use crate::history::{Rule, Rules};
 
 pub(super) struct RouteCoverage {
@@ -52,6 +52,7 @@ impl RouteCoverage {
             self.routes.extend(self.plan.routes.matching(&alert.labels));
             self.inhibit_rules.extend(
                 view.inhibitor(
+                    Root::First,
                     &view.targets(&alert.labels, None),
                     &alert.labels,
                     simulation.run.now,

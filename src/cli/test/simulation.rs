@@ -123,7 +123,7 @@ impl Simulation {
         let is_awaited = |group: &&LiveGroup| {
             live.members(group).any(|(alert, member)| {
                 let mut statuses = group.statuses(alert, member);
-                live.mute_reason(alert).is_none()
+                live.mute_reason(alert, &live.targets(alert, None)).is_none()
                     && statuses.any(|(_, status)| matches!(status, NotifyStatus::Pending { .. }))
             })
         };

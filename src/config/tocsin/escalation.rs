@@ -30,7 +30,7 @@ pub struct EscalationConfig {
 
 /// The receivers that rules can name.
 pub(super) struct Receivers<'a> {
-    pub(super) alertmanager: &'a AlertmanagerFile,
+    pub(super) roots: &'a [&'a AlertmanagerFile],
     pub(super) extra: &'a [ReceiverConfig],
 }
 
@@ -99,9 +99,10 @@ fn decode(
 
     let matchers = decode_matchers(fields, "matchers", mode);
     let intervals = fields.items("active_time_intervals");
-    let intervals = intervals.iter().filter_map(|item| interval_name(item, receivers.alertmanager));
+    let intervals = intervals.iter().filter_map(|item| interval_name(item, receivers, &from));
+    let active_time_intervals = intervals.collect();
     Some(EscalationConfig {
-        active_time_intervals: intervals.collect(),
+        active_time_intervals,
         from,
         to: to?,
         when: when?,
@@ -137,10 +138,9 @@ fn decode_timers(
     (after, repeat_interval)
 }
 
-fn interval_name(value: &Value<'_>, alertmanager: &AlertmanagerFile) -> Option<String> {
+fn interval_name(value: &Value<'_>, receivers: &Receivers<'_>, from: &[String]) -> Option<String> {
     let name = String::decode(value)?;
-    let mut all = alertmanager.mute_time_intervals.iter().chain(&alertmanager.time_intervals);
-    if !all.any(|interval| *interval.name == name) {
+    if !from.iter().all(|from| receivers.define_interval(from, &name)) {
         let help = "define it under `time_intervals` in the alertmanager.yml, or correct the name";
         value.error_with_help(format!("undefined time interval {name:?}"), help);
     }
@@ -168,13 +168,26 @@ fn decode_when(value: &Value<'_>) -> Option<EscalateWhen> {
 }
 
 impl Receivers<'_> {
+    pub(super) fn all(&self) -> impl Iterator<Item = &ReceiverConfig> {
+        self.roots.iter().flat_map(|file| &file.receivers).chain(self.extra)
+    }
+
+    /// Returns true if each root that routes to the receiver defines the time interval. If none routes
+    /// to it, any root's definition will do.
+    pub(super) fn define_interval(&self, receiver: &str, name: &str) -> bool {
+        let defines = |file: &&AlertmanagerFile| {
+            file.mute_time_intervals.iter().chain(&file.time_intervals).any(|it| *it.name == *name)
+        };
+        self.roots.iter().any(defines)
+            && self.roots.iter().filter(|file| file.is_routed(receiver)).all(defines)
+    }
+
     /// Warns if there is no such receiver. That is no error, because a generated
     /// `alertmanager.yml` can lose one at any time.
     fn find(&self, value: &Value<'_>, name: &str, effect: &str) -> Option<&ReceiverConfig> {
-        let all = || self.alertmanager.receivers.iter().chain(self.extra);
-        let found = all().find(|receiver| receiver.name == name);
+        let found = self.all().find(|receiver| receiver.name == name);
         if found.is_none() {
-            let fix = match nearest(name, all().map(|receiver| receiver.name.as_str())) {
+            let fix = match nearest(name, self.all().map(|receiver| receiver.name.as_str())) {
                 Some(near) => format!("did you mean {near:?}?"),
                 None => "define the receiver, or correct the name".to_owned(),
             };
@@ -198,7 +211,7 @@ impl Receivers<'_> {
     fn check_source(&self, value: &Value<'_>, name: &str, when: Option<EscalateWhen>) {
         let Some(receiver) = self.find(value, name, "nothing escalates from it") else { return };
         let mut kinds = receiver.integrations.iter().map(|integration| integration.kind);
-        if !self.alertmanager.is_routed(name) {
+        if !self.roots.iter().any(|file| file.is_routed(name)) {
             let message = format!(
                 "no route uses {name:?}, and escalations do not chain; for a further level, add a \
                  rule from the first receiver with a longer `after`"

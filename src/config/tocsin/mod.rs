@@ -27,6 +27,8 @@ const RECEIVER_KEYS: [&str; 3] = ["extra_receivers", "escalations", "receiver_te
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TocsinFile {
     pub extra_receivers: Vec<ReceiverConfig>,
+    /// The index of the root whose `global` and templates the extra receivers use.
+    pub extends: usize,
     pub escalations: Vec<EscalationConfig>,
     pub expected_alerts: Vec<ExpectedAlertConfig>,
     pub receiver_tests: Vec<ReceiverTestConfig>,
@@ -44,7 +46,7 @@ impl TocsinFile {
         let texts = paths.iter().map(|path| read_file(path)).collect::<Result<Vec<_>, _>>()?;
         let lookup = variables::from_process(expand_env);
         let inputs = texts.iter().map(|text| Input::new(text, lookup));
-        Self::join(paths.iter().map(PathBuf::as_path).zip(inputs), mode, Some(alertmanager))
+        Self::join(paths.iter().map(PathBuf::as_path).zip(inputs), mode, &[alertmanager])
     }
 
     /// Parses `text`, the contents of `path`. `alertmanager` is the file that it extends.
@@ -55,14 +57,14 @@ impl TocsinFile {
         mode: MatcherMode,
         alertmanager: Option<&AlertmanagerFile>,
     ) -> Result<Self, ConfigError> {
-        Self::join([(path, text.into())], mode, alertmanager)
+        Self::join([(path, text.into())], mode, alertmanager.as_slice())
     }
 
-    /// Parses files as one. `alertmanager` is the file that they extend.
+    /// Parses files as one. `roots` are the files that they extend.
     pub(super) fn join<'p, 't>(
         files: impl IntoIterator<Item = (&'p Path, Input<'t>)>,
         mode: MatcherMode,
-        alertmanager: Option<&AlertmanagerFile>,
+        roots: &[&AlertmanagerFile],
     ) -> Result<Self, ConfigError> {
         // The extra receivers come first, because another file's rules and tests can name them.
         let mut files = Vec::from_iter(files);
@@ -74,8 +76,8 @@ impl TocsinFile {
             let ((), remarks) = read_with_remarks(path, input, None, |root| {
                 reject_repeated_keys(root, &mut seen_keys);
                 // A receiver's paths must mean the same as in the `alertmanager.yml`.
-                root.resolving_paths(false)
-                    .fields(|fields| joined.decode(fields, mode, alertmanager))?;
+                root.resolving_paths(false).fields(|fields| joined.decode(fields, mode, roots))?;
+                let alertmanager = roots.get(joined.extends);
                 if let Some((value, alertmanager)) = root.get("extra_receivers").zip(alertmanager)
                     && !root.has_errors()
                 {
@@ -105,12 +107,12 @@ impl TocsinFile {
         &mut self,
         fields: &mut Fields<'_>,
         mode: MatcherMode,
-        alertmanager: Option<&AlertmanagerFile>,
+        roots: &[&AlertmanagerFile],
     ) {
         let expected = expected_alert::decode_all(fields, mode, &self.expected_alerts);
         self.expected_alerts.extend(expected);
 
-        let Some(alertmanager) = alertmanager else {
+        if roots.is_empty() {
             for key in RECEIVER_KEYS {
                 if !fields.items(key).is_empty() {
                     let message = format!(
@@ -121,14 +123,23 @@ impl TocsinFile {
                 }
             }
             return;
-        };
+        }
 
-        self.extra_receivers.extend(decode_receivers(fields, alertmanager));
-        let extra = &self.extra_receivers;
-        let receivers = Receivers { alertmanager, extra };
+        if !fields.items("extra_receivers").is_empty() {
+            self.extends = escalating_root(fields, roots).unwrap_or(0);
+        }
+        self.extra_receivers.extend(decode_receivers(fields, roots, self.extends));
+        let receivers = Receivers { roots, extra: &self.extra_receivers };
         self.escalations.extend(escalation::decode_all(fields, mode, &receivers));
-        self.receiver_tests.extend(receiver_test::decode_all(fields, mode, alertmanager, extra));
+        self.receiver_tests.extend(receiver_test::decode_all(fields, mode, &receivers));
     }
+}
+
+/// The index of the root from which the file's first rule escalates.
+fn escalating_root(fields: &mut Fields<'_>, roots: &[&AlertmanagerFile]) -> Option<usize> {
+    let from = fields.items("escalations").first()?.get("from")?.items().into_iter().next()?;
+    let name = &from.scalar()?.text;
+    roots.iter().position(|file| file.is_routed(name))
 }
 
 fn has_extra_receivers(path: &Path, text: &str) -> bool {
@@ -170,11 +181,13 @@ fn decode_labels(
 
 fn decode_receivers(
     fields: &mut Fields<'_>,
-    alertmanager: &AlertmanagerFile,
+    roots: &[&AlertmanagerFile],
+    extends: usize,
 ) -> Vec<ReceiverConfig> {
-    let receivers = ReceiverConfig::decode_all(fields, "extra_receivers", &alertmanager.global);
+    let receivers = ReceiverConfig::decode_all(fields, "extra_receivers", &roots[extends].global);
     for (item, receiver) in fields.items("extra_receivers").iter().zip(&receivers) {
-        if let Some(other) = alertmanager.receivers.iter().find(|other| other.name == receiver.name)
+        if let Some(other) =
+            roots.iter().flat_map(|file| &file.receivers).find(|other| other.name == receiver.name)
         {
             let message =
                 format!("receiver {:?} is already defined at {}", other.name, other.position);
@@ -211,7 +224,7 @@ mod tests {
         let lookup: variables::Lookup<'_> = &|_name| Some("hunter22".to_owned());
         let inputs = texts.iter().map(|text| Input::new(text, Some(lookup)));
         let files = paths.iter().map(PathBuf::as_path).zip(inputs);
-        TocsinFile::join(files, mode, Some(&base)).map_err(|error| error.to_string())
+        TocsinFile::join(files, mode, &[&base]).map_err(|error| error.to_string())
     }
 
     fn expecting(names: impl IntoIterator<Item = impl std::fmt::Display>) -> String {

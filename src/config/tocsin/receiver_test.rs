@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::alertmanager::{AlertmanagerFile, ReceiverConfig};
+use super::escalation::Receivers;
+use crate::config::alertmanager::ReceiverConfig;
 use crate::config::suggest::nearest;
 use crate::config::warning::WarningCode;
 use crate::config::yaml::{Decode, Fields, Value};
@@ -28,18 +29,17 @@ pub struct ReceiverTestConfig {
 pub(super) fn decode_all(
     fields: &mut Fields<'_>,
     mode: MatcherMode,
-    alertmanager: &AlertmanagerFile,
-    extra: &[ReceiverConfig],
+    known: &Receivers<'_>,
 ) -> Vec<ReceiverTestConfig> {
     let items = fields.items("receiver_tests");
     if items.len() > MAX_ENTRIES {
         fields.error_at_value("receiver_tests", &format!("more than {MAX_ENTRIES} entries"));
         return Vec::new();
     }
-    let receivers: Vec<_> = alertmanager.receivers.iter().chain(extra).collect();
+    let receivers: Vec<_> = known.all().collect();
     let mut entries: Vec<ReceiverTestConfig> = Vec::new();
     for item in items {
-        let Some(entry) = item.fields(|fields| decode(fields, mode, alertmanager)) else {
+        let Some(entry) = item.fields(|fields| decode(fields, mode, known)) else {
             continue;
         };
         let name = &entry.receiver;
@@ -55,11 +55,7 @@ pub(super) fn decode_all(
     entries
 }
 
-fn decode(
-    fields: &mut Fields<'_>,
-    mode: MatcherMode,
-    alertmanager: &AlertmanagerFile,
-) -> ReceiverTestConfig {
+fn decode(fields: &mut Fields<'_>, mode: MatcherMode, known: &Receivers<'_>) -> ReceiverTestConfig {
     let every = match fields.value_of("every") {
         Some(value) if !value.is_null() => Duration::decode(&value),
         _ => Some(Duration::ZERO),
@@ -69,8 +65,8 @@ fn decode(
         fields.error_at_value("every", message);
     }
     let intervals = fields.items("active_time_intervals");
+    let receiver = fields.text("receiver").unwrap_or_default();
     ReceiverTestConfig {
-        receiver: fields.text("receiver").unwrap_or_default(),
         every: every.unwrap_or_default(),
         labels: super::decode_labels(
             fields,
@@ -79,15 +75,15 @@ fn decode(
         ),
         active_time_intervals: intervals
             .iter()
-            .filter_map(|item| decode_interval(item, alertmanager))
+            .filter_map(|item| decode_interval(item, known, &receiver))
             .collect(),
+        receiver,
     }
 }
 
-fn decode_interval(item: &Value<'_>, alertmanager: &AlertmanagerFile) -> Option<Arc<str>> {
+fn decode_interval(item: &Value<'_>, known: &Receivers<'_>, receiver: &str) -> Option<Arc<str>> {
     let name = String::decode(item)?;
-    let mut defined = alertmanager.time_intervals.iter().chain(&alertmanager.mute_time_intervals);
-    if !defined.any(|interval| *interval.name == *name) {
+    if !known.define_interval(receiver, &name) {
         let message = format!(
             "undefined time interval {name:?}, so no test is sent in it; define it in the \
              alertmanager.yml"
@@ -120,6 +116,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
+    use crate::config::AlertmanagerFile;
     use crate::config::TocsinFile;
 
     const ALERTMANAGER: &str = "

@@ -167,7 +167,10 @@ impl Handle {
     #[must_use]
     pub fn route_labels(&self, group: &GroupView) -> BTreeMap<String, String> {
         let prepared = Arc::clone(&self.prepared.borrow());
-        let Some(context) = &prepared.context else { return BTreeMap::new() };
+        let root = prepared.plan.as_ref().map(|plan| plan.root_of(&group.options.role));
+        let Some(context) = root.and_then(|root| prepared.contexts.get(root as usize)) else {
+            return BTreeMap::new();
+        };
         let route = GroupRoute {
             id: &group.route_id,
             labels: &group.route_labels,

@@ -78,7 +78,7 @@ impl Handle {
     /// Returns true if only an Alertmanager can edit the silence. Beside local routes, the
     /// Alertmanagers would never hear of the edit.
     fn is_read_only(&self, view: &DeliveryView, silence: &Silence) -> bool {
-        view.plan().has_local_routes() && self.belongs_upstream(view, silence)
+        view.plan().has_only_local_routes() && self.belongs_upstream(view, silence)
     }
 
     /// Returns true if only an Alertmanager can expire the silence.

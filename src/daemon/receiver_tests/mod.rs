@@ -175,7 +175,8 @@ impl Tester {
             let target = Target { name, send_resolved: integration.send_resolved(), test };
             let (step, labels) = self.state.tests.poll(now, target, |test| {
                 let names = &test.active_time_intervals;
-                names.is_empty() || !plan.time_intervals.containing(names, now).is_empty()
+                let intervals = plan.time_intervals_of(plan.root_of_receiver(&id.receiver));
+                names.is_empty() || !intervals.containing(names, now).is_empty()
             })?;
             let sample = if step == Step::Firing { Sample::Firing } else { Sample::Resolved };
             Some((Arc::clone(integration), step, sample.with_labels(&labels, id.clone(), now)))

@@ -14,7 +14,7 @@ use crate::daemon::backup::prometheus::{is_implied, unproven_entry};
 use crate::daemon::options::DeliveryMode;
 use crate::daemon::storage::fallback_name;
 use crate::daemon::{Options, clock};
-use crate::engine::{self, EntryDefinition, Mode, Plan, PlanDefinition};
+use crate::engine::{self, EntryDefinition, Mode, Plan, PlanDefinition, Root};
 use crate::history::Rules;
 use crate::notify::{Integration, NotifyContext, build_receiver_integrations};
 use crate::template::Zone;
@@ -30,10 +30,11 @@ pub(crate) struct PreparedDelivery {
     /// The integrations of the other receivers. They may still have to send resolves for a route
     /// that was removed.
     pub(crate) unrouted: Vec<Arc<Integration>>,
+    /// The first root's file, with the receivers of both roots.
     pub(crate) file: Option<Arc<AlertmanagerFile>>,
     pub(crate) tocsin: Option<Arc<TocsinFile>>,
-    /// Templates and the environment that they are rendered in.
-    pub(crate) context: Option<Arc<NotifyContext>>,
+    /// Each root's templates, and the environment that they are rendered in.
+    pub(crate) contexts: Vec<Arc<NotifyContext>>,
     /// The file and line of each route and inhibition rule.
     pub(crate) rules: Rules,
     /// The entries of `alertmanagers`; `None` without `--delivery.confirm`.
@@ -126,26 +127,22 @@ pub(crate) fn subscribe(
                 PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() }
             }
             Some(file) => {
-                let name = || switch.resolve_name(&options);
-                // Without Alertmanagers, tocsin is their replacement.
-                let (flags, has_entries) = match (options.local, config.forwards()) {
-                    (DeliveryMode::Fallback, true) => (options.backup(name()), true),
-                    (DeliveryMode::Always, true) => {
-                        (options.local_routes(name()), options.copy_silences)
-                    }
-                    (DeliveryMode::Shadow, _) | (_, false) => (options.delivery(), false),
-                };
-                let entries = if has_entries { entries() } else { Vec::new() };
-                let definition =
-                    PlanDefinition { entries, ..PlanDefinition::from_config(file, flags) };
+                let mut definition =
+                    define(config, file, &options, || switch.resolve_name(&options));
+                let has_local_routes = definition.options.local_name.is_some();
+                if definition.options.fallback_name.is_some()
+                    || (has_local_routes && options.copy_silences)
+                {
+                    definition.entries = entries();
+                }
                 let prepared =
                     prepare(config, file, definition, &external_url, options.allow_exec)?;
                 PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
             }
         };
 
-        let templates = prepared.context.as_ref().map(|context| &context.templates);
-        let warnings = warnings::collect(&options, config, templates, &prepared.integrations);
+        let warnings =
+            warnings::collect(&options, config, &prepared.contexts, &prepared.integrations);
         let prepared = Arc::new(PreparedDelivery {
             config: Arc::clone(config),
             tocsin: config.tocsin.clone(),
@@ -162,7 +159,9 @@ pub(crate) fn subscribe(
         Ok(Box::new(move || {
             if let Some(plan) = &prepared.plan {
                 log_delivery_mode(plan.options(), forwards);
-                if is_backup && !plan.definition().escalations.is_empty() {
+                if is_backup
+                    && plan.escalations().any(|it| plan.root_of_receiver(&it.from) == Root::First)
+                {
                     tracing::warn!(component = "delivery", "{ESCALATION_IN_BACKUP}");
                 }
             }
@@ -176,6 +175,29 @@ pub(crate) fn subscribe(
     subscribed
 }
 
+/// `file` is the first root, and `name` gives the name in the group keys.
+fn define(
+    config: &Config,
+    file: &AlertmanagerFile,
+    options: &Options,
+    name: impl Fn() -> Arc<str>,
+) -> PlanDefinition {
+    if let Some(local) = &config.second_root {
+        let flags = engine::Options { local_name: Some(name()), ..options.backup(name()) };
+        let mut definition = PlanDefinition::from_config(file, flags);
+        definition.add_root(PlanDefinition::from_config(local, engine::Options::default()));
+        return definition;
+    }
+
+    // Without Alertmanagers, tocsin is their replacement.
+    let flags = match (options.mode(config), config.forwards()) {
+        (DeliveryMode::Fallback, true) => options.backup(name()),
+        (DeliveryMode::Always, true) => options.local_routes(name()),
+        (DeliveryMode::Shadow, _) | (_, false) => options.delivery(),
+    };
+    PlanDefinition::from_config(file, flags)
+}
+
 fn prepare(
     config: &Config,
     file: &Arc<AlertmanagerFile>,
@@ -183,24 +205,35 @@ fn prepare(
     external_url: &ExternalUrl,
     allow_exec: bool,
 ) -> Result<PreparedDelivery, SubscriberError> {
-    let mut templates = load_templates(&file.templates)
-        .map_err(|error| format!("failed to parse templates: {error}"))?;
-    if definition.options.fallback_name.is_some() {
-        templates = templates.with_backup_defaults(&external_url.access)?;
+    let mut contexts = Vec::new();
+    for root in config.roots() {
+        let mut templates = load_templates(&root.templates)
+            .map_err(|error| format!("failed to parse templates: {error}"))?;
+        if contexts.is_empty() && definition.options.fallback_name.is_some() {
+            templates = templates.with_backup_defaults(&external_url.access)?;
+        }
+        contexts.push(Arc::new(NotifyContext {
+            templates,
+            external_url: Arc::clone(&external_url.url),
+            zone: Zone::local("Local", jiff::tz::TimeZone::system),
+            clock: clock::now,
+            allow_exec,
+        }));
     }
-    let context = Arc::new(NotifyContext {
-        templates,
-        external_url: Arc::clone(&external_url.url),
-        zone: Zone::local("Local", jiff::tz::TimeZone::system),
-        clock: clock::now,
-        allow_exec,
-    });
+
+    let mut file = Arc::clone(file);
+    for receiver in config.second_root.iter().flat_map(|local| &local.receivers) {
+        if config.root_of(&receiver.name) != 0 {
+            Arc::make_mut(&mut file).receivers.push(receiver.clone());
+        }
+    }
 
     let mut integrations = Vec::new();
     let mut unrouted = Vec::new();
     config.tocsin.iter().for_each(|file| definition.extend(file));
     for receiver in config.receivers() {
-        let built = build_receiver_integrations(receiver, &context);
+        let built =
+            build_receiver_integrations(receiver, &contexts[config.root_of(&receiver.name)]);
         if is_needed(config, &receiver.name) {
             integrations.extend(built?);
         } else if let Ok(built) = built {
@@ -216,8 +249,8 @@ fn prepare(
         plan: Some(Arc::new(Plan::new(definition)?)),
         integrations,
         unrouted,
-        file: Some(Arc::clone(file)),
-        context: Some(context),
+        file: Some(file),
+        contexts,
         ..PreparedDelivery::default()
     })
 }
@@ -245,8 +278,8 @@ fn log_delivery_mode(options: &engine::Options, forwards: bool) {
         None if !forwards => {}
         None => tracing::info!(
             component = "delivery",
-            "tocsin forwards alerts and also notifies (--delivery.local=always). Receivers that \
-             are configured both in this alertmanager.yml and in the Alertmanagers get duplicates"
+            "tocsin forwards alerts and also notifies its local routes. Receivers that are \
+             configured both there and in the Alertmanagers get duplicates"
         ),
         Some(after) if after < MIN_FALLBACK_AFTER => tracing::warn!(
             component = "delivery",
@@ -254,6 +287,13 @@ fn log_delivery_mode(options: &engine::Options, forwards: bool) {
             "--delivery.fallback-after is shorter than the backoff between requests to an \
              Alertmanager, so a restart of one may cause duplicate notifications. Use \
              {MIN_FALLBACK_AFTER:?} or more"
+        ),
+        Some(after) if options.local_name.is_some() => tracing::info!(
+            component = "delivery",
+            ?after,
+            name = options.fallback_name.as_deref(),
+            "tocsin notifies its local routes of every alert, and the backup of those that no \
+             Alertmanager accepts, or that are overdue"
         ),
         Some(after) => tracing::info!(
             component = "delivery",
@@ -291,8 +331,9 @@ impl PreparedDelivery {
     fn renamed(&self, name: &Arc<str>) -> Option<Self> {
         let mut definition = self.plan.as_ref()?.definition().clone();
         let engine::Options { fallback_name, local_name, .. } = &mut definition.options;
-        let old = fallback_name.as_mut().or(local_name.as_mut()).filter(|old| **old != *name)?;
-        *old = Arc::clone(name);
+        let mut names = Vec::from_iter(fallback_name.iter_mut().chain(local_name));
+        names.first().filter(|old| ***old != *name)?;
+        names.iter_mut().for_each(|old| **old = Arc::clone(name));
         // A name cannot make a valid plan invalid.
         self.with_plan(definition).ok()
     }

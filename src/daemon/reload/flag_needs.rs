@@ -41,11 +41,14 @@ impl Need {
     fn is_met(self, options: &Options, config: &Config) -> bool {
         let has_receivers = config.alertmanager.is_some();
         let has_both = has_receivers && config.forwards();
+        let mode = options.mode(config);
         match self {
             Self::Receivers => has_receivers,
-            Self::Backup => has_both && options.local == DeliveryMode::Fallback,
-            Self::LocalRoutes => has_both && options.local == DeliveryMode::Always,
-            Self::BackupOrLocalRoutes => has_both && options.local != DeliveryMode::Shadow,
+            Self::Backup => has_both && mode == DeliveryMode::Fallback,
+            Self::LocalRoutes => {
+                config.second_root.is_some() || (has_both && mode == DeliveryMode::Always)
+            }
+            Self::BackupOrLocalRoutes => has_both && mode != DeliveryMode::Shadow,
             Self::Confirmation => options.confirm,
             Self::ReceiversOrConfirmation => has_receivers || options.confirm,
         }
@@ -55,7 +58,7 @@ impl Need {
         match self {
             Self::Receivers => "receivers, from an alertmanager.yml in --config.file",
             Self::Backup => "receivers, Alertmanagers and --delivery.local=fallback",
-            Self::LocalRoutes => "receivers, Alertmanagers and --delivery.local=always",
+            Self::LocalRoutes => "Alertmanagers and --delivery.local-routes",
             Self::BackupOrLocalRoutes => "a backup or local routes",
             Self::Confirmation => "--delivery.pagers or --delivery.confirm",
             Self::ReceiversOrConfirmation => "receivers or --delivery.confirm",

@@ -119,8 +119,9 @@ fn load(
     watcher: Option<&mut FileWatcher>,
 ) -> Result<(), ConfigError> {
     coordinator.reload_with(clock::now(), |config| {
-        if let Some((watcher, file)) = watcher.zip(config.alertmanager.as_ref()) {
-            watcher.set_patterns(&file.templates);
+        if let Some(watcher) = watcher.filter(|_| config.alertmanager.is_some()) {
+            watcher
+                .set_patterns(&Vec::from_iter(config.roots().flat_map(|it| it.templates.clone())));
         }
     })
 }

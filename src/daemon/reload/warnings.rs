@@ -10,14 +10,14 @@ use super::{flag_needs, referenced_files, target_rules};
 use crate::config::alertmanager::Integration as Settings;
 use crate::config::{AlertmanagerFile, Config, Position, Warning, WarningCode, glob};
 use crate::daemon::Options;
-use crate::notify::{Integration, check_email_addresses};
+use crate::notify::{Integration, NotifyContext, check_email_addresses};
 use crate::template::{self, Template, TemplateSet, WarningKind};
 
-/// `templates` and `integrations` are those that were built from `config`.
+/// Each of the `contexts` is that of a root. They and the `integrations` were built from `config`.
 pub(super) fn collect(
     options: &Options,
     config: &Config,
-    templates: Option<&TemplateSet>,
+    contexts: &[Arc<NotifyContext>],
     integrations: &[Arc<Integration>],
 ) -> Vec<Warning> {
     let mut warnings = flag_needs::check(options, config);
@@ -28,7 +28,8 @@ pub(super) fn collect(
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     warnings.extend(entries.flat_map(target_rules::check));
 
-    if let Some((file, templates)) = config.alertmanager.as_deref().zip(templates) {
+    for (root, (file, context)) in config.roots().zip(contexts).enumerate() {
+        let templates = &context.templates;
         let mut checker = Checker {
             warnings: &mut warnings,
             patterns: &file.templates,
@@ -36,7 +37,8 @@ pub(super) fn collect(
         };
         checker.route_labels(file, templates);
         checker.email_addresses(file);
-        integrations.iter().for_each(|integration| checker.integration(integration));
+        let own = integrations.iter().filter(|it| config.root_of(&it.id().receiver) == root);
+        own.for_each(|integration| checker.integration(integration));
         checker.template_files(file, templates);
     }
 

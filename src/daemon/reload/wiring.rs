@@ -59,6 +59,7 @@ impl Wiring {
             options.config_files.clone(),
             Box::new(|name| std::env::var(name).ok()),
         )
+        .with_local_routes(options.local_routes.clone())
         .with_matcher_mode(options.features.matcher_mode)
         .with_default_prometheus(implied)
         .with_expand_env(options.expand_env);

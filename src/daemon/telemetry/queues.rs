@@ -10,7 +10,7 @@ use super::last_delivered::{LastDelivered, LastDeliveredView};
 use crate::confirm::ConfirmationCounts;
 use crate::discovery::Failure;
 use crate::engine::Audience;
-use crate::engine::{Engine, FailureStreak, IntegrationCounts, Plan};
+use crate::engine::{Engine, FailureStreak, IntegrationCounts, Plan, Root};
 use crate::forward::QueueView;
 use crate::model::{Balance, ChangeOutcome, Destination, IntegrationId, RejectedAlert, Timestamp};
 
@@ -214,6 +214,9 @@ pub(crate) struct RejectedView {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct ReceiverView {
     name: Arc<str>,
+    /// Whether it belongs to the local routes beside a backup.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    local_routes: bool,
     integrations: Vec<Arc<str>>,
     /// Requests that succeeded.
     notified: u64,
@@ -302,6 +305,10 @@ impl ForwardingView {
 
                 ReceiverView {
                     name: Arc::clone(&receiver.name),
+                    local_routes: self
+                        .plan
+                        .iter()
+                        .any(|it| it.root_of_receiver(&receiver.name) == Root::Second),
                     integrations: receiver
                         .integrations
                         .iter()

@@ -17,6 +17,8 @@ use super::scheduler::Scheduler;
 use super::timer::{Timer, group_timers};
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
+use crate::engine::routing::role::Role;
+use crate::engine::routing::root::Root;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{AlertId, LabelSet, Timestamp};
 
@@ -27,23 +29,44 @@ pub struct Dispatcher {
     pub(crate) groups: Vec<Option<Box<AggregationGroup>>>,
     free: Vec<GroupSlot>,
     pub(super) lookup: HashMap<(usize, LabelSet), GroupSlot, RandomState>,
-    /// By store slot: the alert's group, if it matches exactly one route.
-    pub(super) only_groups: Vec<GroupSlot>,
+    /// By root and store slot: the alert's group, if it matches exactly one route.
+    only_groups: [Vec<GroupSlot>; 2],
     /// For each alert, the groups that have it although its routes do not lead to them: derived
     /// groups, and those in which it is an orphan.
     pub(crate) unrouted: HashMap<AlertId, Vec<GroupSlot>>,
     pub(in crate::engine) timers: BTreeSet<Timer>,
     pub(in crate::engine) scheduler: Scheduler,
-    /// The groups that exceed the group limit, by serial.
-    pub(in crate::engine) waiting: BTreeSet<(u64, GroupSlot)>,
-    admitted: usize,
-    /// The admitted groups that do not count against the limit: derived groups, and those with only
-    /// orphans, which must not block their successors.
-    pub(super) exempt: BTreeSet<GroupSlot>,
+    /// Of the backup's groups and of the others, so that a local storm cannot starve the backup.
+    admissions: [Admission; 2],
     pub(crate) next_serial: u64,
 }
 
+/// The groups that share one group limit.
+#[derive(Debug, Default)]
+struct Admission {
+    admitted: usize,
+    /// The admitted groups that do not count against the limit: derived groups, and those with only
+    /// orphans, which must not block their successors.
+    exempt: BTreeSet<GroupSlot>,
+    /// The groups that exceed the limit, by serial.
+    waiting: BTreeSet<(u64, GroupSlot)>,
+}
+
+impl Admission {
+    fn len(&self) -> usize {
+        self.admitted - self.exempt.len()
+    }
+
+    fn has_room(&self, limit: usize) -> bool {
+        limit == 0 || self.len() < limit
+    }
+}
+
 impl Dispatcher {
+    fn admission(&mut self, role: &Role) -> &mut Admission {
+        &mut self.admissions[usize::from(role.is_backup())]
+    }
+
     /// All groups, oldest first.
     pub fn groups(&self) -> impl Iterator<Item = &AggregationGroup> {
         let mut groups: Vec<&AggregationGroup> =
@@ -55,13 +78,18 @@ impl Dispatcher {
     /// How many groups count against the limit.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.admitted - self.exempt.len()
+        self.admissions.iter().map(Admission::len).sum()
+    }
+
+    /// How many groups exceed the limit.
+    pub(in crate::engine) fn waiting(&self) -> usize {
+        self.admissions.iter().map(|it| it.waiting.len()).sum()
     }
 
     #[cfg(test)]
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.admitted == 0
+        self.admissions.iter().all(|it| it.admitted == 0)
     }
 
     pub(crate) fn group(&self, slot: GroupSlot) -> Option<&AggregationGroup> {
@@ -90,19 +118,29 @@ impl Dispatcher {
 
     /// The cached group of an alert that matches exactly one route. Skipping the route search makes
     /// a resend about 15% cheaper with a single route, and more with many.
-    pub(super) fn only_group(&self, store_slot: AlertSlot, id: AlertId) -> Option<GroupSlot> {
+    pub(super) fn only_group(
+        &self,
+        root: Root,
+        store_slot: AlertSlot,
+        id: AlertId,
+    ) -> Option<GroupSlot> {
         // Either slot may have been reused since.
-        let slot = *self.only_groups.get(store_slot as usize)?;
+        let slot = *self.only_groups[root as usize].get(store_slot as usize)?;
         let group = self.group(slot)?;
         (group.admitted && !group.member(id)?.orphaned).then_some(slot)
     }
 
-    pub(super) fn set_only_group(&mut self, store_slot: AlertSlot, slot: Option<GroupSlot>) {
-        let store_slot = store_slot as usize;
-        if self.only_groups.len() <= store_slot {
-            self.only_groups.resize(store_slot + 1, NO_GROUP);
+    pub(super) fn set_only_group(
+        &mut self,
+        root: Root,
+        store_slot: AlertSlot,
+        slot: Option<GroupSlot>,
+    ) {
+        let (groups, store_slot) = (&mut self.only_groups[root as usize], store_slot as usize);
+        if groups.len() <= store_slot {
+            groups.resize(store_slot + 1, NO_GROUP);
         }
-        self.only_groups[store_slot] = slot.unwrap_or(NO_GROUP);
+        groups[store_slot] = slot.unwrap_or(NO_GROUP);
     }
 
     /// Creates an empty, unscheduled group. It is admitted if the group limit allows.
@@ -114,7 +152,8 @@ impl Dispatcher {
     ) -> Option<GroupSlot> {
         let route = plan.routes.get(route_index)?;
         let receiver = plan.receiver(&route.options.receiver)?;
-        let limit = plan.options().max_aggregation_groups;
+        let has_room =
+            self.admission(&route.options.role).has_room(plan.options().max_aggregation_groups);
 
         let group = AggregationGroup {
             serial: self.next_serial,
@@ -130,7 +169,7 @@ impl Dispatcher {
             tickets: Box::default(),
             unconfirmed_at: Timestamp::ZERO,
             marker: GroupMarker::default(),
-            admitted: limit == 0 || self.len() < limit || route.source.is_some(),
+            admitted: has_room || route.source.is_some(),
             has_flushed: false,
             flushed_at: Timestamp::ZERO,
             awaits_change: false,
@@ -166,10 +205,11 @@ impl Dispatcher {
         if let Some(route) = group.route {
             self.lookup.insert((route, group.labels.clone()), slot);
         }
+        let admission = self.admission(group.role());
         if group.admitted {
-            self.admitted += 1;
+            admission.admitted += 1;
         } else {
-            self.waiting.insert((group.serial, slot));
+            admission.waiting.insert((group.serial, slot));
         }
         self.timers.extend(group_timers(slot, group));
     }
@@ -179,11 +219,17 @@ impl Dispatcher {
     pub(super) fn update_exempt(&mut self, slot: GroupSlot) -> bool {
         let is_exempt =
             |group: &AggregationGroup| !group.kind().is_routed() || group.has_only_orphans();
-        if self.group(slot).is_some_and(|group| group.admitted && is_exempt(group)) {
-            return self.exempt.insert(slot);
+        if let Some(group) = self.group(slot).filter(|group| group.admitted && is_exempt(group)) {
+            return self.admissions[usize::from(group.role().is_backup())].exempt.insert(slot);
         }
-        self.exempt.remove(&slot);
+        self.end_exemption(slot);
         false
+    }
+
+    pub(super) fn end_exemption(&mut self, slot: GroupSlot) {
+        for admission in &mut self.admissions {
+            admission.exempt.remove(&slot);
+        }
     }
 
     /// Removes a group and its timers.
@@ -192,16 +238,17 @@ impl Dispatcher {
         let mut group = self.groups.get_mut(slot as usize)?.take()?;
         group.flush = flush;
         self.free.push(slot);
-        self.exempt.remove(&slot);
+        self.end_exemption(slot);
         if let Some(route) = group.route
             && self.lookup.get(&(route, group.labels.clone())) == Some(&slot)
         {
             self.lookup.remove(&(route, group.labels.clone()));
         }
+        let admission = self.admission(group.role());
         if group.admitted {
-            self.admitted -= 1;
+            admission.admitted -= 1;
         } else {
-            self.waiting.remove(&(group.serial, slot));
+            admission.waiting.remove(&(group.serial, slot));
         }
         for timer in group_timers(slot, &group) {
             self.timers.remove(&timer);
@@ -211,11 +258,10 @@ impl Dispatcher {
 
     /// Admits the oldest waiting group, if the limit allows.
     pub(crate) fn admit(&mut self, limit: usize) -> Option<GroupSlot> {
-        if limit > 0 && self.len() >= limit {
-            return None;
-        }
-        let (_, slot) = self.waiting.pop_first()?;
-        self.admitted += 1;
+        let mut with_room = self.admissions.iter_mut().filter(|it| it.has_room(limit));
+        let admission = with_room.find(|it| !it.waiting.is_empty())?;
+        let (_, slot) = admission.waiting.pop_first()?;
+        admission.admitted += 1;
         self.group_mut(slot)?.admitted = true;
         Some(slot)
     }
@@ -225,7 +271,7 @@ impl Dispatcher {
     /// Clears the indexes for a reload. The groups keep their slots and timers.
     pub(crate) fn clear_lookup(&mut self) {
         self.lookup.clear();
-        self.only_groups.clear();
+        self.only_groups.iter_mut().for_each(Vec::clear);
         self.unrouted.clear();
     }
 

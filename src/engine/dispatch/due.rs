@@ -78,8 +78,9 @@ impl LocalDelivery {
 
     /// Starts and abandons the requests that are due. Follows every change to the flushes.
     pub(super) fn run_scheduler(&mut self, now: Timestamp) {
-        let limit = self.plan.as_ref().map_or(0, |plan| plan.options().max_requests);
-        while let Some(step) = self.dispatcher.scheduler.next(&self.outbox, limit, now) {
+        while let Some(step) =
+            self.dispatcher.scheduler.next(&self.outbox, self.plan.as_deref(), now)
+        {
             match step {
                 Step::Start(slot, index) => self.on_flush(slot, FlushInput::Turn(index), now),
                 Step::Abandon(slot, index) => self.on_flush(slot, FlushInput::Hung(index), now),

@@ -14,6 +14,7 @@ use super::nflog::alert_hash;
 use crate::engine::action::{Action, Notice};
 use crate::engine::report::Report;
 use crate::engine::routing::plan::Plan;
+use crate::engine::routing::root::Root;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{Alert, AlertId, Change, ChangeOutcome, LabelSet, LogEntry, Timestamp};
 
@@ -22,36 +23,39 @@ use crate::model::{Alert, AlertId, Change, ChangeOutcome, LabelSet, LogEntry, Ti
 const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
 impl LocalDelivery {
-    /// Passes an alert's merged state to the inhibitor and to the group of every matching route.
+    /// Passes an alert's merged state to a root's inhibition rules, and to the group of each matching route.
     pub(in crate::engine) fn put(
         &mut self,
         now: Timestamp,
+        root: Root,
         store_slot: AlertSlot,
         id: AlertId,
         alert: &Arc<Alert>,
         change: Option<Change>,
     ) {
         let Some(plan) = self.plan.clone() else { return };
-        self.inhibitor.update(&plan, id, alert);
+        self.inhibitor.update_in(&plan, root, id, alert);
         self.counts.inhibitor_writes += 1;
         self.counts.dispatcher_writes += 1;
 
-        if let Some(slot) = self.dispatcher.only_group(store_slot, id) {
+        if let Some(slot) = self.dispatcher.only_group(root, store_slot, id) {
             self.insert(slot, now, id, alert, change);
             if change == Some(Change::Firing) {
                 self.report_wait(slot, id, now);
             }
         } else {
-            let routes = plan.routes.matching(&alert.labels);
+            let routes = plan.routes.matching_in(root, &alert.labels);
             let mut last = None;
             for route_index in &routes {
                 last = self.group_alert(&plan, *route_index, now, id, alert, change);
             }
-            self.dispatcher.set_only_group(store_slot, last.filter(|_| routes.len() == 1));
+            self.dispatcher.set_only_group(root, store_slot, last.filter(|_| routes.len() == 1));
         }
 
         for slot in self.dispatcher.unrouted.get(&id).cloned().unwrap_or_default() {
-            self.insert(slot, now, id, alert, change);
+            if self.dispatcher.group(slot).is_some_and(|group| plan.root_of(group.role()) == root) {
+                self.insert(slot, now, id, alert, change);
+            }
         }
     }
 
@@ -78,7 +82,7 @@ impl LocalDelivery {
             let report = || Report::Grouped { group: group.origin(), alert: Arc::clone(alert) };
             self.outbox.reports.note_event(now, report);
             if is_routed {
-                self.dispatcher.exempt.remove(&slot);
+                self.dispatcher.end_exemption(slot);
             }
         }
 
@@ -113,10 +117,17 @@ impl LocalDelivery {
 
     /// The existing groups that `labels` are routed to.
     pub(in crate::engine) fn slots_of(&self, labels: &LabelSet) -> Vec<GroupSlot> {
+        let mut slots = self.slots_in(Root::First, labels);
+        slots.extend(self.slots_in(Root::Second, labels));
+        slots
+    }
+
+    /// Those of one root.
+    pub(in crate::engine) fn slots_in(&self, root: Root, labels: &LabelSet) -> Vec<GroupSlot> {
         let Some(plan) = &self.plan else { return Vec::new() };
         let routes = plan
             .routes
-            .matching(labels)
+            .matching_in(root, labels)
             .into_iter()
             .filter_map(|route_index| Some((route_index, plan.routes.get(route_index)?)));
         routes
@@ -163,7 +174,7 @@ impl LocalDelivery {
                 alert: alert.name().to_owned(),
             }));
         } else if found.is_none() {
-            let at = first_flush(group, self.awaits_sources(now), now);
+            let at = first_flush(group, self.awaits_sources(group, now), now);
             self.dispatcher.schedule(slot, Some(at));
         }
 
@@ -246,7 +257,7 @@ impl LocalDelivery {
         let limit = self.options().max_aggregation_groups;
         while let Some(slot) = self.dispatcher.admit(limit) {
             if let Some(group) = self.dispatcher.group(slot) {
-                let at = first_flush(group, self.awaits_sources(now), now);
+                let at = first_flush(group, self.awaits_sources(group, now), now);
                 self.dispatcher.schedule(slot, Some(at));
                 self.report_waits(slot, now);
             }
@@ -255,8 +266,8 @@ impl LocalDelivery {
 
     /// Returns true if an old alert's inhibitor may be about to arrive: the store is still filling
     /// after a startup, or the backup follows Alertmanager's inhibition rules.
-    fn awaits_sources(&self, now: Timestamp) -> bool {
-        now < self.filled_at || self.follows_pagers()
+    fn awaits_sources(&self, group: &AggregationGroup, now: Timestamp) -> bool {
+        now < self.filled_at || (!group.role().is_local() && self.follows_pagers())
     }
 }
 

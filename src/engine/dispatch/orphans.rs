@@ -70,9 +70,10 @@ impl LocalDelivery {
         };
 
         let is_incident_open = || {
-            let routes =
-                plan.routes.iter().enumerate().filter(|(_, route)| route.key == group.route_key);
-            let groups = routes.filter_map(|(index, _)| {
+            let routes = plan.routes.of(plan.root_of(group.role()));
+            let routes = routes
+                .filter(|it| plan.routes.get(*it).is_some_and(|it| it.key == group.route_key));
+            let groups = routes.filter_map(|index| {
                 self.dispatcher.group(self.dispatcher.find(index, &group.labels)?)
             });
             let is_notified = |member: &GroupMember| {

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::group::GroupSlot;
 use crate::engine::action::Action;
 use crate::engine::report::Reports;
+use crate::engine::routing::plan::Plan;
 use crate::model::{
     AlertId, DeliveryId, HashedMap, IntegrationId, LogEntry, LogKey, Notification, NotifiedBy,
     Silence, Timestamp,
@@ -105,14 +106,22 @@ impl Outbox {
         *self.counts.entry(integration.clone()).or_default() += 1;
     }
 
-    /// Returns true if the integration may start another request, with `limit` requests in total.
+    /// Returns true if the integration may start another request. Each root has an equal share of the
+    /// limit, so that a local storm cannot delay the backup.
     ///
     /// An integration may hold as many as remain for the others. Its first request is allowed up to
     /// twice the limit, so that hanging integrations do not block a working one.
-    pub(crate) fn has_capacity(&self, integration: &IntegrationId, limit: usize) -> bool {
+    pub(crate) fn has_capacity(&self, integration: &IntegrationId, plan: &Plan) -> bool {
+        let (mut limit, mut in_flight) = (plan.options().max_requests, self.in_flight.len());
+        if plan.has_second_root() {
+            let root_of = |id: &IntegrationId| plan.root_of_receiver(&id.receiver);
+            let own = self.counts.iter().filter(|(id, _)| root_of(id) == root_of(integration));
+            (limit, in_flight) = (limit.div_ceil(2), own.map(|(_, count)| count).sum());
+        }
+
         let count = self.counts.get(integration).copied().unwrap_or_default();
         let limit = if count == 0 { limit.saturating_mul(2) } else { limit };
-        !self.is_closed && count < limit.saturating_sub(self.in_flight.len())
+        !self.is_closed && count < limit.saturating_sub(in_flight)
     }
 
     /// Aborts a request. Its outcome is still reported.

@@ -23,19 +23,21 @@ use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::routing::role::Role;
+use crate::engine::routing::root::Root;
 use crate::engine::routing::route::RouteOptions;
-use crate::model::{Alert, AlertId, Balance, ChangeOutcome, Expiry, Timestamp};
+use crate::engine::store::alerts::Alerts;
+use crate::model::{AlertId, Balance, ChangeOutcome, Expiry, Timestamp};
 
 /// Route key, receiver, backup name, and the route's index among those that share them.
 type RouteIdentity = (Arc<str>, Arc<str>, Option<Arc<str>>, usize);
 
 impl LocalDelivery {
-    /// Switches to `plan`. `alerts` are all stored alerts, sorted by id.
-    pub fn apply_plan(
+    /// Switches to `plan`.
+    pub(in crate::engine) fn apply_plan(
         &mut self,
         now: Timestamp,
         plan: Arc<Plan>,
-        alerts: &[(AlertId, Arc<Alert>)],
+        alerts: &Alerts,
     ) {
         self.end_suspension(now);
         if !plan.options().shadow {
@@ -56,10 +58,7 @@ impl LocalDelivery {
         if !plan.copies_silences() {
             self.forget_copies(now);
         }
-        self.inhibitor = Inhibitor::new(&plan, self.grace);
-        for (id, alert) in alerts {
-            self.inhibitor.update(&plan, *id, alert);
-        }
+        self.inhibitor = Inhibitor::with_sources(&plan, self.grace, alerts);
 
         let mut matched = HashMap::new();
         if let Some(old) = old {
@@ -83,7 +82,12 @@ impl LocalDelivery {
             .iter_mut()
             .flatten()
             .for_each(|group| group.mark_logged(&self.nflog));
-        let groups_by_alert = self.reroute(&plan, alerts, matched, now);
+        let mut groups_by_alert = HashMap::with_capacity(alerts.len());
+        for &root in plan.roots() {
+            for (id, slot) in self.reroute(&plan, root, alerts, &matched, now) {
+                groups_by_alert.entry(id).or_insert_with(Vec::new).push(slot);
+            }
+        }
 
         for slot in slots {
             self.update_key(slot);
@@ -248,21 +252,25 @@ impl LocalDelivery {
         }
     }
 
-    /// Adds each firing alert to its groups under the new plan. Returns the groups that every alert
-    /// belongs to.
+    /// Adds each firing alert to its groups under a root of the new plan. Returns the groups that every
+    /// alert belongs to there.
     fn reroute(
         &mut self,
         plan: &Plan,
-        alerts: &[(AlertId, Arc<Alert>)],
-        mut matched: HashMap<AlertId, Vec<usize>>,
+        root: Root,
+        alerts: &Alerts,
+        matched: &HashMap<AlertId, Vec<usize>>,
         now: Timestamp,
-    ) -> HashMap<AlertId, Vec<GroupSlot>> {
-        let mut groups_by_alert: HashMap<AlertId, Vec<GroupSlot>> =
-            HashMap::with_capacity(alerts.len());
+    ) -> Vec<(AlertId, GroupSlot)> {
+        let (to, _) = root.audiences();
+        let mut alerts = Vec::from_iter(alerts.iter().map(|stored| (stored.id, stored.state(to))));
+        alerts.sort_unstable_by_key(|(id, _)| *id);
+        let mut memberships = Vec::with_capacity(alerts.len());
 
         // A restored alert stays with the integrations that were sent it. It is no reason to notify
-        // new ones.
-        let members = self.dispatcher.groups().flat_map(|group| &group.members);
+        // new ones of the same root.
+        let groups = self.dispatcher.groups().filter(|group| plan.root_of(group.role()) == root);
+        let members = groups.flat_map(|group| &group.members);
         let restored = members.filter(|member| self.grace.is_restored(&member.alert, now));
         let known: HashSet<AlertId> =
             restored.filter(|member| member.is_known()).map(|member| member.id).collect();
@@ -275,11 +283,13 @@ impl LocalDelivery {
             *began_at = member.firing.began_at.max(*began_at);
         }
 
-        for (id, alert) in alerts {
-            let routes = match matched.remove(id) {
-                Some(routes) if self.grace.is_firing(alert, now) => routes,
-                _ => plan.routes.matching(&alert.labels),
-            };
+        for (id, alert) in &alerts {
+            let unchanged = matched.get(id).filter(|_| self.grace.is_firing(alert, now));
+            let mut routes = unchanged.cloned().unwrap_or_default();
+            routes.retain(|route| plan.routes.of(root).contains(route));
+            if routes.is_empty() {
+                routes = plan.routes.matching_in(root, &alert.labels);
+            }
             for route_index in routes {
                 let Some(route) = plan.routes.get(route_index) else { continue };
                 let labels = route.options.group_labels(&alert.labels);
@@ -300,10 +310,10 @@ impl LocalDelivery {
                 let derived = derived.filter(|(_, route)| route.matchers.matches(&alert.labels));
                 let routes = std::iter::once(route_index).chain(derived.map(|(index, _)| index));
                 let slots = routes.filter_map(|index| self.dispatcher.find(index, &labels));
-                groups_by_alert.entry(*id).or_default().extend(slots);
+                memberships.extend(slots.map(|slot| (*id, slot)));
             }
         }
-        groups_by_alert
+        memberships
     }
 
     /// Removes the alerts that no longer belong in a group, or orphans them if an integration may

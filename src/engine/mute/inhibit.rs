@@ -10,7 +10,9 @@ use std::sync::Arc;
 
 use crate::engine::routing::matcher_index::MatcherIndex;
 use crate::engine::routing::plan::Plan;
+use crate::engine::routing::root::Root;
 use crate::engine::routing::route::matches_all;
+use crate::engine::store::alerts::Alerts;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Alert, AlertId, Fingerprint, HashedMap, LabelSet, PagesMissed, Timestamp};
 
@@ -85,23 +87,50 @@ impl Inhibitor {
         }
     }
 
-    /// Stores the latest state of an alert for each rule of which it is a source. `PagesMissed` is
-    /// never one, because it must not cost another page.
+    /// With the stored alerts as its sources.
+    pub(in crate::engine) fn with_sources(
+        plan: &Plan,
+        grace: RestartGrace,
+        alerts: &Alerts,
+    ) -> Self {
+        let mut inhibitor = Self::new(plan, grace);
+        for &root in plan.roots() {
+            let (_, to) = root.audiences();
+            alerts.iter().for_each(|it| inhibitor.update_in(plan, root, it.id, &it.state(to)));
+        }
+        inhibitor
+    }
+
+    /// Stores the latest state of an alert for each of a root's rules of which it is a source.
+    /// `PagesMissed` is never one, because it must not cost another page.
+    pub fn update_in(&mut self, plan: &Plan, root: Root, id: AlertId, alert: &Arc<Alert>) {
+        self.set(plan, root, id, &alert.labels, Some(alert));
+    }
+
+    /// The same for the first root.
     pub fn update(&mut self, plan: &Plan, id: AlertId, alert: &Arc<Alert>) {
-        self.set(plan, id, &alert.labels, Some(alert));
+        self.update_in(plan, Root::First, id, alert);
     }
 
     /// Forgets an alert that left the store.
     pub fn forget(&mut self, plan: &Plan, id: AlertId, labels: &LabelSet) {
-        self.set(plan, id, labels, None);
+        plan.roots().iter().for_each(|root| self.set(plan, *root, id, labels, None));
     }
 
-    fn set(&mut self, plan: &Plan, id: AlertId, labels: &LabelSet, alert: Option<&Arc<Alert>>) {
+    fn set(
+        &mut self,
+        plan: &Plan,
+        root: Root,
+        id: AlertId,
+        labels: &LabelSet,
+        alert: Option<&Arc<Alert>>,
+    ) {
         let mut candidates = Vec::new();
         self.source_index.candidates(labels, &mut candidates);
         for index in candidates.into_iter().map(|number| number as usize) {
             if let Some((rule, sources)) =
                 plan.inhibit_rules.get(index).zip(self.rules.get_mut(index))
+                && plan.root_of_inhibit_rule(index) == root
                 && matches_all(&rule.source_matchers, labels)
                 && PagesMissed::of(labels).is_none()
             {
@@ -145,7 +174,21 @@ impl Inhibitor {
         })
     }
 
-    /// The index of the first rule that inhibits `labels`, and a firing source.
+    /// The index of a root's first rule that inhibits `labels`, and a firing source.
+    #[must_use]
+    pub fn muted_in<'a>(
+        &'a self,
+        plan: &'a Plan,
+        root: Root,
+        labels: &'a LabelSet,
+        now: Timestamp,
+        scratch: &mut Vec<u32>,
+    ) -> Option<(usize, &'a Arc<Alert>)> {
+        self.targets(plan, labels, scratch)
+            .find_map(|target| self.muted_as(plan, root, target, labels, now))
+    }
+
+    /// The same for the first root.
     #[must_use]
     pub fn muted_by<'a>(
         &'a self,
@@ -154,18 +197,21 @@ impl Inhibitor {
         now: Timestamp,
         scratch: &mut Vec<u32>,
     ) -> Option<(usize, &'a Arc<Alert>)> {
-        self.targets(plan, labels, scratch)
-            .find_map(|target| self.muted_as(plan, target, labels, now))
+        self.muted_in(plan, Root::First, labels, now, scratch)
     }
 
-    /// Like [`Self::muted_by`], for one rule of which `labels` is a target.
+    /// Like [`Self::muted_in`], for one rule of which `labels` is a target.
     pub(in crate::engine) fn muted_as<'a>(
         &'a self,
         plan: &'a Plan,
+        root: Root,
         target: Target,
         labels: &'a LabelSet,
         now: Timestamp,
     ) -> Option<(usize, &'a Arc<Alert>)> {
+        if plan.root_of_inhibit_rule(target.rule as usize) != root {
+            return None;
+        }
         let source = self.inhibiting(plan, target, labels, now).next()?;
         Some((target.rule as usize, source))
     }

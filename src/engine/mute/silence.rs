@@ -263,8 +263,8 @@ impl Silences {
         let owners = &mut Arc::make_mut(&mut self.table).owners;
         let old = owners.entries();
         owners.entries = Arc::clone(&plan.entries);
-        owners.has_local_routes = plan.has_local_routes();
-        owners.follows_names = plan.backup.is_some();
+        owners.has_local_routes = plan.has_only_local_routes();
+        owners.follows_names = plan.reports_missed_pages();
         if owners.entries() != old {
             let owned: Vec<SmolStr> = owners.by_id.keys().cloned().collect();
             self.compare_again(owned.iter());

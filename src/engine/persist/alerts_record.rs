@@ -28,7 +28,7 @@ use std::sync::Arc;
 
 use super::codec::{DecodeError, Reader, VERSION, Writer, read_id, write_id};
 use super::record_kind::{ALERTS, COMPRESSED, begin_record};
-use crate::engine::store::ends::Grace;
+use crate::engine::store::ends::{Grace, Reach};
 use crate::model::lz4::Compressor;
 use crate::model::{Alert, AlertId, ChangeOutcome, Expiry, Timestamp};
 
@@ -277,13 +277,21 @@ pub(super) fn read_grace_millis(reader: &mut Reader<'_>) -> Result<u32, DecodeEr
 }
 
 pub(super) fn paths_byte(grace: Grace, is_only_path: bool) -> u8 {
-    if is_only_path { 2 } else { grace.is_local.into() }
+    match grace.reach {
+        _ if is_only_path => 2,
+        Reach::Everyone => 0,
+        Reach::Routes => 1,
+        Reach::SecondRoot => 3,
+    }
 }
 
-/// Returns whether the grace is local, and whether tocsin is the only path.
-pub(super) fn read_paths(reader: &mut Reader<'_>) -> Result<(bool, bool), DecodeError> {
+/// Returns who gets the grace, and whether tocsin is the only path.
+pub(super) fn read_paths(reader: &mut Reader<'_>) -> Result<(Reach, bool), DecodeError> {
     match reader.byte("paths")? {
-        paths @ 0..=2 => Ok((paths == 1, paths == 2)),
+        0 => Ok((Reach::Everyone, false)),
+        1 => Ok((Reach::Routes, false)),
+        2 => Ok((Reach::Everyone, true)),
+        3 => Ok((Reach::SecondRoot, false)),
         _ => Err(DecodeError::Invalid("paths")),
     }
 }
@@ -304,7 +312,7 @@ pub(super) fn read_entries(
             continue;
         }
         if tag == PATHS {
-            (grace.is_local, is_only_path) = read_paths(reader)?;
+            (grace.reach, is_only_path) = read_paths(reader)?;
             continue;
         }
 

@@ -24,7 +24,6 @@ use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::Alerts;
-use crate::engine::store::ends::Audience;
 use crate::model::{LogEntry, LogKey, Silence, Timestamp};
 
 pub(super) const DELIVERY: u8 = 4;
@@ -170,10 +169,7 @@ fn read_plan(delivery: &mut LocalDelivery, definition: &[u8], alerts: &Alerts) {
     let Ok(definition) = Plan::decode(definition) else { return };
     let Ok(plan) = Plan::new(definition) else { return };
     delivery.silences.set_entries(&plan);
-    delivery.inhibitor = Inhibitor::new(&plan, delivery.grace);
-    for stored in alerts.iter() {
-        delivery.inhibitor.update(&plan, stored.id, &stored.state(Audience::Inhibition));
-    }
+    delivery.inhibitor = Inhibitor::with_sources(&plan, delivery.grace, alerts);
     delivery.plan = Some(Arc::new(plan));
     v2::suspend_gate(delivery);
 }

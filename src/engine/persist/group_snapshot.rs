@@ -148,16 +148,17 @@ fn read_group(
         }
     };
 
+    let (to, _) = plan.root_of(&options.role).audiences();
     let mut members = Vec::new();
     for _ in 0..reader.number("number of alerts")? {
-        members.extend(read_member(version, reader, plan, alerts)?);
+        members.extend(read_member(version, reader, plan, alerts, to)?);
     }
     // The lookup of a member relies on this order.
     members.sort_unstable_by_key(|member| member.id);
     members.dedup_by_key(|member| member.id);
 
     let has_flush = reader.byte("flag")? != 0;
-    let flush = has_flush.then(|| read_flush(reader, &options, alerts)).transpose()?;
+    let flush = has_flush.then(|| read_flush(reader, &options, alerts, to)).transpose()?;
 
     let removed = || PlannedReceiver::without_integrations(Arc::clone(&options.receiver));
     Ok(AggregationGroup {
@@ -190,6 +191,7 @@ fn read_member(
     reader: &mut Reader<'_>,
     plan: &Plan,
     alerts: &Alerts,
+    to: Audience,
 ) -> Result<Option<GroupMember>, DecodeError> {
     let (id, (pending, notified, unconfirmed), orphaned, state) = if version == v2::VERSION {
         let (id, masks, orphaned, state): (_, v2::Masks, _, _) =
@@ -203,11 +205,11 @@ fn read_member(
         pending,
         notified,
         unconfirmed,
-        firing: firing.unwrap_or_else(|| v3::firing(&stored.state(Audience::Routes), notified)),
+        firing: firing.unwrap_or_else(|| v3::firing(&stored.state(to), notified)),
         orphaned,
         is_event: stored.is_event(),
         state,
-        ..GroupMember::new(id, &stored.state(Audience::Routes))
+        ..GroupMember::new(id, &stored.state(to))
     }))
 }
 
@@ -248,6 +250,7 @@ fn read_flush(
     reader: &mut Reader<'_>,
     options: &Arc<RouteOptions>,
     alerts: &Alerts,
+    to: Audience,
 ) -> Result<Flush, DecodeError> {
     let (at, deadline, changed, phase, is_stale, runs): (
         _,
@@ -270,7 +273,7 @@ fn read_flush(
         let Some(stored) = alerts.get_by_id(id).filter(|_| known.insert(id)) else { continue };
 
         // Startup decides again what to send, so only the times of the flushed state matter.
-        let latest = stored.state(Audience::Routes);
+        let latest = stored.state(to);
         let ends_at = ends_at.unwrap_or(latest.ends_at);
         let alert = if (latest.updated_at, latest.ends_at) == (updated_at, ends_at) {
             latest

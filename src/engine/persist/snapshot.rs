@@ -46,7 +46,7 @@ use crate::engine::persist::backup_snapshot::{
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ends::Audience;
-use crate::engine::store::ends::Grace;
+use crate::engine::store::ends::{Grace, Reach};
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
 use crate::model::lz4::{Compressor, decompress_block};
 use crate::model::{
@@ -437,7 +437,7 @@ fn write_alert(writer: &mut Writer, stored: &StoredAlert, progress: &[Progress])
     writer.labels(&alert.annotations);
     writer.text(&alert.generator_url);
     writer.time(alert.starts_at);
-    writer.time(stored.end(Audience::Routes));
+    writer.time(stored.end(Audience::Anyone));
     writer.time(alert.updated_at);
     writer.bytes.extend(progress.iter().map(|it| it.to_stored()));
 }
@@ -464,9 +464,9 @@ pub(super) fn read_alert(
     } else {
         Origin::RuleEngine
     };
-    let (is_local, is_only_path) =
-        if tag & PATHS == 0 { (false, false) } else { read_paths(reader)? };
-    let grace = Grace { millis, is_local };
+    let (reach, is_only_path) =
+        if tag & PATHS == 0 { (Reach::Everyone, false) } else { read_paths(reader)? };
+    let grace = Grace { millis, reach };
 
     let path = reader.text("path")?;
     let alert = Alert {

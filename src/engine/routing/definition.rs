@@ -11,6 +11,7 @@ use smol_str::SmolStr;
 use super::alertmanager_entry::EntryDefinition;
 use super::integration_set::MAX_INTEGRATIONS;
 use super::role::Role;
+use super::root::{Root, SecondRoot};
 use super::time_interval::ZoneError;
 use crate::model::{
     EscalateWhen, GroupBy, MatchType, Matcher, NamedTimeInterval, RegexError, RelabelError,
@@ -26,6 +27,8 @@ pub struct PlanDefinition {
     pub inhibit_rules: Vec<InhibitRuleDefinition>,
     #[serde(default)]
     pub time_intervals: Vec<NamedTimeInterval>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second_root: Option<SecondRoot>,
     /// The entries of `alertmanagers`, if tocsin is their backup or their silences mute local routes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<EntryDefinition>,
@@ -163,7 +166,7 @@ pub struct Options {
     /// `--delivery.fallback-name`; set together with `fallback_after`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fallback_name: Option<Arc<str>>,
-    /// The name in the group keys, if tocsin notifies of all alerts and also forwards them.
+    /// The name in the group keys of local routes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub local_name: Option<Arc<str>>,
     /// `--delivery.fallback-on`: one list of matchers per flag.
@@ -172,13 +175,13 @@ pub struct Options {
     /// `--delivery.confirm`, if tocsin is a backup.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub confirms: bool,
-    /// `--delivery.pagers` as one regex, if tocsin is a backup.
+    /// `--delivery.pagers` as one regex, with a backup or local routes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pagers: Option<String>,
-    /// `--delivery.must-page`; set together with `pagers`.
+    /// `--delivery.must-page`; set together with a backup's `pagers`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub must_page: Vec<Vec<MatcherDefinition>>,
-    /// `--alerts.dead-mans-switch`; set together with `pagers`.
+    /// `--alerts.dead-mans-switch`; likewise.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dead_mans_switches: Vec<String>,
     /// `--delivery.local=shadow`: decide everything, but send nothing.
@@ -191,8 +194,8 @@ pub struct Options {
 }
 
 impl Options {
-    pub(super) fn role(&self) -> Role {
-        let backup = self.fallback_name.clone().map(Role::Backup);
+    pub(super) fn role_of(&self, root: Root) -> Role {
+        let backup = self.fallback_name.clone().filter(|_| root == Root::First).map(Role::Backup);
         backup.or_else(|| self.local_name.clone().map(Role::Local)).unwrap_or_default()
     }
 }

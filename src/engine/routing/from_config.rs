@@ -10,6 +10,7 @@ use super::definition::{
     EscalationDefinition, InhibitRuleDefinition, Integration, MatcherDefinition, Options,
     PlanDefinition, Receiver, RouteDefinition,
 };
+use super::root::SecondRoot;
 use crate::config::alertmanager::{
     InhibitRuleConfig, Located, Outline, ReceiverConfig, RouteConfig, RouteOutline,
 };
@@ -27,6 +28,7 @@ impl PlanDefinition {
             receivers: file.receivers.iter().map(receiver).collect(),
             inhibit_rules: file.inhibit_rules.iter().map(inhibit_rule).collect(),
             time_intervals: intervals.cloned().collect(),
+            second_root: None,
             entries: Vec::new(),
             escalations: Vec::new(),
             options,
@@ -53,6 +55,27 @@ impl PlanDefinition {
                 .collect(),
             inhibit_rules: outline.inhibit_rules.iter().map(inhibit_rule).collect(),
             ..Self::default()
+        }
+    }
+
+    /// Adds local routes as the second root. An empty receiver may be in both roots.
+    pub fn add_root(&mut self, local: Self) {
+        let first = self.routes.len();
+        self.second_root = Some(SecondRoot {
+            route: first,
+            inhibit_rule: self.inhibit_rules.len(),
+            time_interval: self.time_intervals.len(),
+        });
+
+        let moved =
+            |route: RouteDefinition| RouteDefinition { parent: first + route.parent, ..route };
+        self.routes.extend(local.routes.into_iter().map(moved));
+        self.inhibit_rules.extend(local.inhibit_rules);
+        self.time_intervals.extend(local.time_intervals);
+        for receiver in local.receivers {
+            if !receiver.integrations.is_empty() || !self.receivers.contains(&receiver) {
+                self.receivers.push(receiver);
+            }
         }
     }
 

@@ -11,5 +11,6 @@ pub(super) mod matcher_index;
 pub(super) mod plan;
 pub(super) mod receiver;
 pub(super) mod role;
+pub(super) mod root;
 pub(crate) mod route;
 pub(super) mod time_interval;

@@ -1,6 +1,6 @@
 //! The plan: a [`PlanDefinition`] that has been validated, with its matchers compiled and indexed.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::alertmanager_entry::{AlertmanagerEntry, EntryDefinition};
@@ -9,7 +9,9 @@ use super::escalation::derive_routes;
 use super::inhibit_rule::InhibitRule;
 use super::integration_set::MAX_INTEGRATIONS;
 use super::receiver::PlannedReceiver;
-use super::route::RouteTree;
+use super::role::Role;
+use super::root::Root;
+use super::route::{RouteOptions, RouteTree};
 use super::time_interval::TimeIntervals;
 use crate::engine::backup::need::policy::BackupPolicy;
 use crate::model::{Escalation, IntegrationId, LabelSet, Matcher, Timestamp};
@@ -20,7 +22,11 @@ pub struct Plan {
     pub routes: RouteTree,
     receivers: HashMap<Arc<str>, Arc<PlannedReceiver>>,
     pub inhibit_rules: Vec<InhibitRule>,
+    /// Those of the first root.
     pub time_intervals: TimeIntervals,
+    second_time_intervals: TimeIntervals,
+    /// With two roots: the receivers to which the backup's routes and their escalations lead.
+    backup_receivers: Option<HashSet<Arc<str>>>,
     /// See [`PlanDefinition::entries`].
     pub(crate) entries: Arc<[AlertmanagerEntry]>,
     /// `None` unless tocsin is a backup.
@@ -51,42 +57,89 @@ impl Plan {
             }
         }
 
-        let time_intervals = TimeIntervals::new(
-            definition.time_intervals.iter().map(|named| (&named.name, named.intervals.as_slice())),
-        )?;
+        let second = definition.second_root;
+        let all = definition.time_intervals.as_slice();
+        let split = second.and_then(|it| all.split_at_checked(it.time_interval));
+        let [time_intervals, second_time_intervals] = <[_; 2]>::from(split.unwrap_or((all, &[])))
+            .map(|all| {
+                TimeIntervals::new(all.iter().map(|it| (&it.name, it.intervals.as_slice())))
+            });
 
-        let mut routes = RouteTree::new(&definition.routes)?;
-        routes.set_role(&definition.options.role());
-
-        for route in routes.iter() {
-            if !receivers.contains_key(&route.options.receiver) {
-                return Err(PlanError::UndefinedReceiver(Arc::clone(&route.options.receiver)));
-            }
-            let intervals = route
-                .options
-                .mute_time_intervals
-                .iter()
-                .chain(&route.options.active_time_intervals);
-            for name in intervals {
-                if !time_intervals.defines(name) {
-                    return Err(PlanError::UndefinedTimeInterval(Arc::clone(name)));
-                }
-            }
-        }
-
+        let second_route = second.map(|it| it.route);
+        let mut routes =
+            RouteTree::with_roots(&definition.routes, second_route, &definition.options)?;
         for rule in definition.escalations.iter().filter(|rule| receivers.contains_key(&rule.to)) {
-            let mut intervals = rule.active_time_intervals.iter();
-            if let Some(name) = intervals.find(|name| !time_intervals.defines(name)) {
-                return Err(PlanError::UndefinedTimeInterval(Arc::clone(name)));
-            }
             derive_routes(&mut routes, rule)?;
         }
+        let of_backup = routes.with_derived().filter(|route| route.options.role.is_backup());
+        let backup_receivers = second
+            .map(move |_| of_backup.map(|route| Arc::clone(&route.options.receiver)).collect());
 
-        let inhibit_rules =
-            definition.inhibit_rules.iter().map(InhibitRule::new).collect::<Result<_, _>>()?;
         let entries: Arc<[_]> = EntryDefinition::compile_all(&definition.entries)?.into();
-        let backup = BackupPolicy::new(&definition.options, &entries)?;
-        Ok(Self { definition, routes, receivers, inhibit_rules, time_intervals, entries, backup })
+        let plan = Self {
+            inhibit_rules: (definition.inhibit_rules.iter().map(InhibitRule::new))
+                .collect::<Result<_, _>>()?,
+            time_intervals: time_intervals?,
+            second_time_intervals: second_time_intervals?,
+            backup: BackupPolicy::new(&definition.options, &entries)?,
+            definition,
+            routes,
+            receivers,
+            backup_receivers,
+            entries,
+        };
+        plan.routes.with_derived().try_for_each(|route| plan.check_names(&route.options))?;
+        Ok(plan)
+    }
+
+    fn check_names(&self, route: &RouteOptions) -> Result<(), PlanError> {
+        if self.receiver(&route.receiver).is_none() {
+            return Err(PlanError::UndefinedReceiver(Arc::clone(&route.receiver)));
+        }
+
+        let of_rule = route.escalation.iter().flat_map(|rule| &rule.active_time_intervals);
+        let mut names =
+            route.mute_time_intervals.iter().chain(&route.active_time_intervals).chain(of_rule);
+        let intervals = self.time_intervals_of(self.root_of(&route.role));
+        match names.find(|name| !intervals.defines(name)) {
+            Some(name) => Err(PlanError::UndefinedTimeInterval(Arc::clone(name))),
+            None => Ok(()),
+        }
+    }
+
+    #[must_use]
+    pub fn roots(&self) -> &'static [Root] {
+        if self.has_second_root() { &[Root::First, Root::Second] } else { &[Root::First] }
+    }
+
+    #[must_use]
+    pub fn has_second_root(&self) -> bool {
+        self.definition.second_root.is_some()
+    }
+
+    /// A group whose role a reload has removed belongs to the root that remains.
+    #[must_use]
+    pub fn root_of(&self, role: &Role) -> Root {
+        if self.has_second_root() && !role.is_backup() { Root::Second } else { Root::First }
+    }
+
+    /// A receiver to which both roots lead, as an escalation's may, counts as the backup's.
+    #[must_use]
+    pub fn root_of_receiver(&self, name: &str) -> Root {
+        let is_first = self.backup_receivers.as_ref().is_none_or(|all| all.contains(name));
+        if is_first { Root::First } else { Root::Second }
+    }
+
+    #[must_use]
+    pub fn time_intervals_of(&self, root: Root) -> &TimeIntervals {
+        if root == Root::First { &self.time_intervals } else { &self.second_time_intervals }
+    }
+
+    /// The root of the inhibition rule with this index.
+    #[must_use]
+    pub fn root_of_inhibit_rule(&self, index: usize) -> Root {
+        let is_second = self.definition.second_root.is_some_and(|it| index >= it.inhibit_rule);
+        if is_second { Root::Second } else { Root::First }
     }
 
     #[must_use]
@@ -109,6 +162,17 @@ impl Plan {
         self.options().local_name.is_some()
     }
 
+    /// Returns true if there are local routes, and no backup.
+    #[must_use]
+    pub fn has_only_local_routes(&self) -> bool {
+        self.has_local_routes() && !self.has_backup()
+    }
+
+    /// Returns true if the first root is told of missed pages, with the alert `PagesMissed`.
+    pub(in crate::engine) fn reports_missed_pages(&self) -> bool {
+        self.backup.is_some() || self.options().pagers.is_some()
+    }
+
     /// Returns true if an incident stays open while its alert has only timed out.
     pub(in crate::engine) fn holds_timeouts(&self) -> bool {
         self.backup.is_some() || self.has_local_routes()
@@ -116,7 +180,7 @@ impl Plan {
 
     /// Returns false for local routes with `--silences.copy=false`.
     pub(crate) fn copies_silences(&self) -> bool {
-        !self.has_local_routes() || !self.entries.is_empty()
+        !self.has_only_local_routes() || !self.entries.is_empty()
     }
 
     #[must_use]
@@ -133,7 +197,8 @@ impl Plan {
     #[must_use]
     pub fn is_active(&self, rule: &Escalation, at: Timestamp) -> bool {
         let names = &rule.active_time_intervals;
-        names.is_empty() || !self.time_intervals.containing(names, at).is_empty()
+        let intervals = self.time_intervals_of(self.root_of_receiver(&rule.from));
+        names.is_empty() || !intervals.containing(names, at).is_empty()
     }
 
     /// The escalation rules that name a receiver that does not exist, each with that name.
@@ -158,9 +223,9 @@ impl Plan {
     /// The receivers that `labels` are routed to, in route order.
     #[must_use]
     pub fn receivers_of(&self, labels: &LabelSet) -> Vec<Arc<str>> {
-        self.routes
-            .matching(labels)
-            .into_iter()
+        self.roots()
+            .iter()
+            .flat_map(|root| self.routes.matching_in(*root, labels))
             .filter_map(|route_index| self.routes.get(route_index))
             .map(|route| Arc::clone(&route.options.receiver))
             .collect()
@@ -174,9 +239,8 @@ impl Plan {
 
     /// The matchers of a route and of its ancestors.
     pub fn matchers_to(&self, route: usize) -> impl Iterator<Item = &Matcher> {
-        let parent = |route: &usize| match *route {
-            0 => None,
-            route => self.definition.routes.get(route).map(|route| route.parent),
+        let parent = |route: &usize| {
+            Some(self.definition.routes.get(*route)?.parent).filter(|parent| parent < route)
         };
         let path = std::iter::successors(Some(route), parent);
         path.filter_map(|route| self.routes.get(route)).flat_map(|route| route.matchers.iter())

@@ -6,15 +6,17 @@
 //! matchers.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use super::definition::{PlanError, RouteDefinition, compile};
+use super::definition::{Options, PlanError, RouteDefinition, compile};
 use super::matcher_index::MatcherIndex;
 use super::role::Role;
+use super::root::Root;
 use crate::config::alertmanager::Intervals;
 use crate::model::{
     Escalation, GroupBy, LabelSet, LabelSetBuilder, Matcher, Matchers, PagesMissed,
@@ -69,7 +71,7 @@ impl RouteOptions {
     /// Returns true if the alert has a group that no other can join. An update of an open incident
     /// might wake no one.
     pub(in crate::engine) fn is_sent_alone(&self, labels: &LabelSet) -> bool {
-        self.role.is_backup() && PagesMissed::of(labels).is_some()
+        self.role.owns_incidents() && PagesMissed::of(labels).is_some()
     }
 
     /// The labels of the group that an alert with `labels` belongs to.
@@ -148,6 +150,8 @@ const MIN_INDEXED_CHILDREN: usize = 9;
 #[derive(Debug)]
 pub struct RouteTree {
     routes: Vec<Route>,
+    /// The index of the second root, if there is one.
+    second: Option<usize>,
     /// How many routes are not derived.
     defined: usize,
     /// The memory that counts against `MAX_TREE_BYTES`.
@@ -156,11 +160,21 @@ pub struct RouteTree {
 
 impl RouteTree {
     pub fn new(definitions: &[RouteDefinition]) -> Result<Self, PlanError> {
+        Self::with_roots(definitions, None, &Options::default())
+    }
+
+    pub(super) fn with_roots(
+        definitions: &[RouteDefinition],
+        second: Option<usize>,
+        options: &Options,
+    ) -> Result<Self, PlanError> {
         let mut routes: Vec<Route> = Vec::with_capacity(definitions.len());
         let mut bytes = 0;
         for (route_index, definition) in definitions.iter().enumerate() {
             let route = if route_index == 0 {
-                root(definition)?
+                root(definition, options.role_of(Root::First))?
+            } else if Some(route_index) == second {
+                root(definition, options.role_of(Root::Second))?
             } else {
                 let parent =
                     routes.get_mut(definition.parent).ok_or(PlanError::Order(route_index))?;
@@ -181,7 +195,7 @@ impl RouteTree {
 
             routes.push(route);
         }
-        if routes.is_empty() {
+        if routes.len() <= second.unwrap_or(0) {
             return Err(PlanError::NoRoutes);
         }
 
@@ -195,7 +209,7 @@ impl RouteTree {
             }
         }
 
-        Ok(Self { defined: routes.len(), routes, bytes })
+        Ok(Self { defined: routes.len(), routes, second, bytes })
     }
 
     pub(super) fn add_derived(&mut self, route: Route) -> Result<(), PlanError> {
@@ -224,10 +238,11 @@ impl RouteTree {
         self.routes.iter()
     }
 
-    pub(super) fn set_role(&mut self, role: &Role) {
-        for route in &mut self.routes {
-            Arc::make_mut(&mut route.options).role = role.clone();
-        }
+    /// The indices of a root's routes, without the derived ones. The first is the root itself.
+    #[must_use]
+    pub fn of(&self, root: Root) -> Range<usize> {
+        let second = self.second.unwrap_or(self.defined);
+        if root == Root::First { 0..second } else { second..self.defined }
     }
 
     #[must_use]
@@ -240,12 +255,28 @@ impl RouteTree {
         self.routes[..self.defined].iter()
     }
 
-    /// The indices of the routes that `labels` match, in search order.
+    /// The indices of a root's routes that `labels` match, in search order.
+    #[must_use]
+    pub fn matching_in(&self, root: Root, labels: &LabelSet) -> Vec<usize> {
+        if root == Root::First {
+            return self.matching(labels);
+        }
+
+        // Where there is a backup, only that is told of missed pages.
+        let mut found = Vec::new();
+        if let Some(second) = self.second.filter(|_| PagesMissed::of(labels).is_none()) {
+            self.search(second, labels, &mut found);
+        }
+        found
+    }
+
+    /// The same for the first root.
     #[must_use]
     pub fn matching(&self, labels: &LabelSet) -> Vec<usize> {
         let mut found = Vec::new();
-        let is_backup = self.routes.first().is_some_and(|root| root.options.role.is_backup());
-        if is_backup && let Some(to) = PagesMissed::of(labels) {
+        if self.routes.first().is_some_and(|root| root.options.role.owns_incidents())
+            && let Some(to) = PagesMissed::of(labels)
+        {
             let is_diverted = self.search_by_name(0, labels, &mut found);
             if !is_diverted {
                 let addressed = self.addressed_route(to).filter(|route| !found.contains(route));
@@ -278,10 +309,11 @@ impl RouteTree {
     /// The route that its firings took. After a reload, any to their receiver will do.
     fn addressed_route(&self, to: PagesMissed<'_>) -> Option<usize> {
         let has_receiver = |route: &Route| *route.options.receiver == *to.receiver;
-        if self.iter().nth(to.route).is_some_and(has_receiver) {
+        let routes = &self.routes[self.of(Root::First)];
+        if routes.get(to.route).is_some_and(has_receiver) {
             return Some(to.route);
         }
-        self.iter().position(has_receiver)
+        routes.iter().position(has_receiver)
     }
 
     fn search(&self, route_index: usize, labels: &LabelSet, found: &mut Vec<usize>) -> bool {
@@ -330,7 +362,7 @@ pub fn group_key(route_key: &str, labels: &LabelSet) -> String {
     [route_key, &format_label_set(labels)].join(":")
 }
 
-fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
+fn root(definition: &RouteDefinition, role: Role) -> Result<Route, PlanError> {
     if !definition.matchers.is_empty() {
         return Err(PlanError::RootMatchers);
     }
@@ -347,7 +379,7 @@ fn root(definition: &RouteDefinition) -> Result<Route, PlanError> {
         mute_time_intervals: Vec::new(),
         active_time_intervals: Vec::new(),
         labels: Arc::default(),
-        role: Role::Standalone,
+        role,
         escalation: None,
     };
 

@@ -10,7 +10,7 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::ends::{Audience, Grace};
+use super::ends::{Audience, Grace, Reach};
 use super::shares::Shares;
 use crate::model::{
     Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels, prefetch,
@@ -95,6 +95,8 @@ pub(crate) struct PutResult {
     /// The state as received, before merging.
     pub(crate) received: Arc<Alert>,
     pub(crate) change: Option<Change>,
+    /// The change for the second root, which may have another end.
+    pub(crate) second_change: Option<Change>,
     /// As the routes had it. `None` if the alert is new.
     pub(crate) previous: Option<Arc<Alert>>,
 }
@@ -218,7 +220,7 @@ impl Alerts {
     /// Adjusts the alerts' times after the clock was set back.
     pub(in crate::engine) fn set_back(&mut self, now: Timestamp, by: Duration) {
         for stored in self.slots.iter_mut().flatten() {
-            let mut alert = stored.state(Audience::Routes).after_clock_step_back(now, by);
+            let mut alert = stored.state(Audience::Anyone).after_clock_step_back(now, by);
             Arc::make_mut(&mut alert).ends_at = alert.ends_at - stored.grace.length();
             stored.alert = alert;
         }
@@ -266,7 +268,7 @@ impl Alerts {
             if !self.has_capacity_for_new(&received, capacity) {
                 return Err(StoreFull);
             }
-            let phase = phase_at(&extended(&received, grace), now);
+            let phase = phase_at(&extended(&received, grace.in_store()), now);
             self.share_url(&mut received);
             let received = Arc::new(received);
             let id = id.unwrap_or(AlertId(self.next_id));
@@ -282,8 +284,9 @@ impl Alerts {
                 origin: Origin::RuleEngine,
                 is_only_path,
             };
+            let (change, second_change) = (Some(phase), Some(second_phase(&stored)));
             let slot = self.insert_unknown(stored, hash);
-            return Ok(PutResult { slot, received, change: Some(phase), previous: None });
+            return Ok(PutResult { slot, received, change, second_change, previous: None });
         };
 
         let Some(old) = self.at(slot).map(|stored| stored.state(Audience::Routes)) else {
@@ -300,10 +303,9 @@ impl Alerts {
         };
         let received = Arc::new(received);
         let (merged, merged_grace) = merge_states(&old, stored.grace, &received, grace);
-        let phase = phase_at(&extended(&merged, merged_grace), now);
-        let timed_out = stored.phase == Change::Firing && old.is_resolved_at(now);
-        let change =
-            (phase != stored.phase || (phase == Change::Firing && timed_out)).then_some(phase);
+        let phase = phase_at(&extended(&merged, merged_grace.in_store()), now);
+        let change = change_to(phase, (stored.phase, old.ends_at), now);
+        let second_before = (second_phase(stored), stored.end(Audience::SecondRoot));
 
         let (old_bytes, bytes) = (bytes_of(&old), bytes_of(&merged));
         if bytes != old_bytes {
@@ -320,7 +322,8 @@ impl Alerts {
             stored.changed = sequence;
         }
 
-        Ok(PutResult { slot, received, change, previous: Some(old) })
+        let second_change = change_to(second_phase(stored), second_before, now);
+        Ok(PutResult { slot, received, change, second_change, previous: Some(old) })
     }
 
     pub(super) fn origin_mut(&mut self, slot: AlertSlot) -> Option<&mut Origin> {
@@ -330,7 +333,7 @@ impl Alerts {
     /// Lets an event fire until `ends_at`, but at least until its timeout.
     pub(in crate::engine) fn set_end(&mut self, slot: AlertSlot, ends_at: Timestamp) {
         let Some(Some(stored)) = self.slots.get_mut(slot as usize) else { return };
-        stored.grace = stored.grace.with_length(ends_at.since(stored.alert.ends_at));
+        stored.grace = stored.grace.in_store().with_length(ends_at.since(stored.alert.ends_at));
     }
 
     /// Reuses the previous alert's allocation if the URLs are equal.
@@ -392,6 +395,17 @@ fn phase_at(alert: &Alert, now: Timestamp) -> Change {
     if alert.is_resolved_at(now) { Change::Resolved } else { Change::Firing }
 }
 
+fn second_phase(stored: &StoredAlert) -> Change {
+    if stored.was_pushed_firing(Audience::SecondRoot) { Change::Firing } else { Change::Resolved }
+}
+
+/// A push is a change if its phase is another than `before`, or if the alert had timed out.
+fn change_to(phase: Change, before: (Change, Timestamp), now: Timestamp) -> Option<Change> {
+    let (old_phase, old_end) = before;
+    let has_timed_out = !old_end.is_zero() && old_end <= now;
+    (phase != old_phase || (phase == Change::Firing && has_timed_out)).then_some(phase)
+}
+
 fn share_strings(old: &Alert, received: &mut Alert) {
     received.labels = old.labels.clone();
     if received.annotations == old.annotations {
@@ -418,12 +432,15 @@ fn merge_states(
     received: &Arc<Alert>,
     grace: Grace,
 ) -> (Arc<Alert>, Grace) {
-    let mut merged = old.followed_by(extended(received, grace).into_owned());
+    let mut shared = grace.in_store();
+    let mut merged = old.followed_by(extended(received, shared).into_owned());
     // The merge may have kept an end from before the grace changed.
-    let has_changed = old_grace.millis != grace.millis;
-    let grace =
-        if has_changed { grace.with_length(merged.ends_at.since(received.ends_at)) } else { grace };
-    merged.ends_at = merged.ends_at - grace.length();
+    if old_grace.in_store().millis != shared.millis {
+        shared = shared.with_length(merged.ends_at.since(received.ends_at));
+    }
+    merged.ends_at = merged.ends_at - shared.length();
+
+    let grace = if grace.reach == Reach::SecondRoot && shared.millis == 0 { grace } else { shared };
     (if merged == **received { Arc::clone(received) } else { Arc::new(merged) }, grace)
 }
 

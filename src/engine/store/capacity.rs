@@ -15,7 +15,7 @@ impl Engine {
         let dispatcher = &self.delivery.dispatcher;
         self.alerts.bytes()
             + self.ledger.ended.bytes()
-            + (dispatcher.len() + dispatcher.waiting.len()) * GROUP_BYTES
+            + (dispatcher.len() + dispatcher.waiting()) * GROUP_BYTES
             + self.alerts.len() * self.confirmed_entries() * CONFIRMATION_BYTES
     }
 

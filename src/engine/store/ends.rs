@@ -11,16 +11,41 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::alerts::StoredAlert;
+use crate::engine::routing::root::Root;
 use crate::model::{Alert, Change, Timestamp};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Audience {
     Sender,
     Alertmanagers,
-    /// tocsin's own routes, and its views.
+    /// The first root, the backup's decisions, and the store itself.
     Routes,
-    /// The inhibition rules of those routes.
+    /// The inhibition rules of that root.
     Inhibition,
+    /// The local routes beside a backup, and their inhibition rules.
+    SecondRoot,
+    /// The views, which list an alert while it fires for anyone.
+    Anyone,
+}
+
+impl Root {
+    /// The audiences of its routes, and of its inhibition rules.
+    pub(in crate::engine) const fn audiences(self) -> (Audience, Audience) {
+        match self {
+            Self::First => (Audience::Routes, Audience::Inhibition),
+            Self::Second => (Audience::SecondRoot, Audience::SecondRoot),
+        }
+    }
+}
+
+/// Who gets a grace.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::engine) enum Reach {
+    Everyone,
+    /// tocsin's own routes, but not the Alertmanagers.
+    Routes,
+    /// Only the local routes beside a backup. The backup must see the alert end when Alertmanager does.
+    SecondRoot,
 }
 
 /// `--alerts.timeout-grace`, or an event's wait for the backup. It is stored, because the flag may
@@ -28,15 +53,19 @@ pub enum Audience {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Grace {
     pub(in crate::engine) millis: u32,
-    /// Whether the Alertmanagers do not get it.
-    pub(in crate::engine) is_local: bool,
+    pub(in crate::engine) reach: Reach,
 }
 
 impl Grace {
-    pub(in crate::engine) const NONE: Self = Self { millis: 0, is_local: false };
+    pub(in crate::engine) const NONE: Self = Self { millis: 0, reach: Reach::Everyone };
 
     pub(in crate::engine) fn with_length(self, length: Duration) -> Self {
         Self { millis: u32::try_from(length.as_millis()).unwrap_or(u32::MAX), ..self }
+    }
+
+    /// The grace by which the store merges the alert's states.
+    pub(super) fn in_store(self) -> Self {
+        if self.reach == Reach::SecondRoot { Self::NONE } else { self }
     }
 
     pub(in crate::engine) fn length(self) -> Duration {
@@ -51,10 +80,14 @@ impl StoredAlert {
         let has_grace = self.grace.millis > 0
             && match to {
                 Audience::Sender => false,
-                Audience::Alertmanagers => !self.grace.is_local,
-                Audience::Routes => true,
-                // An event inhibits nothing while it only waits for the backup.
-                Audience::Inhibition => !self.alert.timeout,
+                Audience::Alertmanagers => self.grace.reach == Reach::Everyone,
+                Audience::Routes => self.grace.reach != Reach::SecondRoot,
+                // An event that only waits for the backup inhibits nothing, and has ended locally.
+                Audience::Inhibition => {
+                    self.grace.reach != Reach::SecondRoot && !self.alert.timeout
+                }
+                Audience::SecondRoot => !self.alert.timeout,
+                Audience::Anyone => true,
             };
         if has_grace { self.alert.ends_at + self.grace.length() } else { self.alert.ends_at }
     }
@@ -64,6 +97,11 @@ impl StoredAlert {
     #[inline]
     pub fn fires(&self, to: Audience, now: Timestamp) -> bool {
         self.phase == Change::Firing && (self.alert.ends_at.is_zero() || now < self.end(to))
+    }
+
+    /// Returns true if its latest push was of a firing alert. That is [`Self::phase`] for the routes.
+    pub(in crate::engine) fn was_pushed_firing(&self, to: Audience) -> bool {
+        self.alert.ends_at.is_zero() || self.alert.updated_at < self.end(to)
     }
 
     /// The latest state, with that end.

@@ -20,7 +20,7 @@ pub(in crate::engine) const GRACE_PERIOD: Duration = Duration::from_mins(15);
 
 /// A state in the store, or its copy in a group.
 pub trait Pushed {
-    /// When it was pushed, and its end for the routes.
+    /// When it was pushed, and its end. Unless an audience is given, that is the end for the routes.
     fn times(&self) -> (Timestamp, Timestamp);
 
     /// Returns true if that end has passed.
@@ -33,6 +33,12 @@ pub trait Pushed {
 impl Pushed for StoredAlert {
     fn times(&self) -> (Timestamp, Timestamp) {
         (self.alert.updated_at, self.end(Audience::Routes))
+    }
+}
+
+impl Pushed for (&StoredAlert, Audience) {
+    fn times(&self) -> (Timestamp, Timestamp) {
+        (self.0.alert.updated_at, self.0.end(self.1))
     }
 }
 

@@ -101,7 +101,7 @@ fn shows_what_mutes_an_alert() {
     let reasons: Vec<String> = live
         .alerts
         .iter()
-        .map(|alert| match live.mute_reason(alert) {
+        .map(|alert| match live.mute_reason(alert, &live.targets(alert, None)) {
             Some(MuteReason::Silenced(silence)) => format!("by {}", silence.created_by),
             Some(MuteReason::Inhibited(by)) => {
                 format!("by {}", by.labels.get("name").unwrap_or_default())
@@ -216,8 +216,10 @@ fn local_inhibit_rules_mute_nothing_while_alertmanagers_notify() {
     sim.engine.set_report_level(ReportLevel::Changes);
     sim.fire(&[("name", "source")]);
     sim.fire(&[("name", "target")]);
-    let is_muted =
-        |sim: &Sim| live(sim).alerts.iter().any(|alert| live(sim).mute_reason(alert).is_some());
+    let is_muted = |sim: &Sim| {
+        let live = live(sim);
+        live.alerts.iter().any(|it| live.mute_reason(it, &live.targets(it, None)).is_some())
+    };
     let is_reported = |sim: &mut Sim| {
         sim.engine.take_reports().iter().any(|(_, report)| matches!(report, Report::Muted { .. }))
     };

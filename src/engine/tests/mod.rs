@@ -27,5 +27,6 @@ mod slow_silences;
 mod stages;
 mod store;
 mod storms;
+mod two_roots;
 mod watchdogs;
 mod world;

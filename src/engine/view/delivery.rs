@@ -12,6 +12,7 @@ use crate::engine::engine::Engine;
 use crate::engine::mute::inhibit::{Inhibitor, Target};
 use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable};
 use crate::engine::routing::plan::Plan;
+use crate::engine::routing::root::Root;
 use crate::engine::routing::route::RouteOptions;
 use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Fingerprint, LabelSet, Timestamp};
@@ -87,17 +88,18 @@ impl DeliveryView {
         }
     }
 
-    /// The index of the first of `targets` that inhibits `labels`, and a firing source.
+    /// The index of a root's first rule among `targets` that inhibits `labels`, and a firing source.
     #[must_use]
     pub fn inhibitor(
         &self,
+        root: Root,
         targets: &[Target],
         labels: &LabelSet,
         now: Timestamp,
     ) -> Option<(usize, Arc<Alert>)> {
         let mut found = targets
             .iter()
-            .filter_map(|target| self.inhibitor.muted_as(&self.plan, *target, labels, now));
+            .filter_map(|target| self.inhibitor.muted_as(&self.plan, root, *target, labels, now));
         found.next().map(|(rule, source)| (rule, Arc::clone(source)))
     }
 
@@ -120,7 +122,7 @@ impl DeliveryView {
     #[must_use]
     pub fn muted_by(&self, options: &RouteOptions, at: Timestamp) -> Option<Vec<Arc<str>>> {
         let RouteOptions { mute_time_intervals: mute, active_time_intervals: active, .. } = options;
-        let intervals = &self.plan.time_intervals;
+        let intervals = self.plan.time_intervals_of(self.plan.root_of(&options.role));
         // In the order of the pipeline's stages.
         if !active.is_empty() && intervals.containing(active, at).is_empty() {
             return Some(active.clone());
@@ -144,10 +146,12 @@ impl Engine {
     /// The firing alerts, in no particular order.
     #[must_use]
     pub fn firing(&self, now: Timestamp) -> Vec<AlertView> {
-        let firing =
-            self.alerts.iter().filter(|stored| self.delivery.grace.is_firing(*stored, now));
+        let firing = self
+            .alerts
+            .iter()
+            .filter(|stored| self.delivery.grace.is_firing(&(*stored, Audience::Anyone), now));
         firing
-            .map(|stored| self.delivery.alert_view(stored.id, &stored.state(Audience::Routes)))
+            .map(|stored| self.delivery.alert_view(stored.id, &stored.state(Audience::Anyone)))
             .collect()
     }
 
@@ -156,10 +160,11 @@ impl Engine {
     #[must_use]
     pub fn firing_or_kept(&self, now: Timestamp) -> Vec<AlertView> {
         let listed = self.alerts.slots().filter(|(slot, stored)| {
-            self.delivery.grace.is_firing(*stored, now) || self.is_kept_firing(*slot, now)
+            self.delivery.grace.is_firing(&(*stored, Audience::Anyone), now)
+                || self.is_kept_firing(*slot, now)
         });
         listed
-            .map(|(_, stored)| self.delivery.alert_view(stored.id, &stored.state(Audience::Routes)))
+            .map(|(_, stored)| self.delivery.alert_view(stored.id, &stored.state(Audience::Anyone)))
             .collect()
     }
 }

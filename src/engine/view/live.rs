@@ -17,6 +17,7 @@ use crate::engine::forwarding::ledger::state::Kept;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
 use crate::engine::routing::role::Mode;
+use crate::engine::routing::root::Root;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::engine::store::disagreements::Disagreement;
 use crate::engine::store::ends::Audience;
@@ -104,7 +105,7 @@ impl Engine {
         let mut timed_out = Vec::new();
         let mut kept_events = Vec::new();
         for (slot, stored) in self.alerts.slots() {
-            let has_ended = !grace.is_firing(stored, now);
+            let has_ended = !grace.is_firing(&(stored, Audience::Anyone), now);
             if has_ended {
                 if stored.phase == Change::Firing && grace.end_of(stored) > self.swept_at {
                     timed_out.push(grace.shown(&stored.state(Audience::Routes)));
@@ -155,7 +156,7 @@ impl Engine {
             holding_resolves: self.ledger.holding_resolves(now),
             disagreements: self.disagreements.recent(now),
             groups,
-            has_outcomes: self.backup.outcomes.is_some() && !self.has_local_routes(),
+            has_outcomes: self.backup.outcomes.is_some() && !self.has_only_local_routes(),
             is_idle: self.delivery.is_idle(),
             withheld: needs.map(|needs| needs.withheld.all().clone()).unwrap_or_default(),
             escalations: NextEscalations::new(&self.delivery, now),
@@ -167,17 +168,17 @@ impl Engine {
 
     /// The alert's status, apart from its groups and its forwarding.
     fn live_alert(&self, stored: &StoredAlert, now: Timestamp) -> LiveAlert {
-        let grace = self.delivery.grace;
+        let (grace, shown) = (self.delivery.grace, stored.state(Audience::Anyone));
         LiveAlert {
             id: stored.id,
-            alert: grace.shown(&stored.state(Audience::Routes)),
+            alert: grace.shown(&shown),
             starts_at: stored.origin.start_of(&stored.alert),
-            restored_until: stored.has_ended(now).then(|| grace.end_of(stored)),
+            restored_until: shown.has_ended(now).then(|| grace.end_of(&shown)),
             is_restored: grace.is_restored(&stored.alert, now),
-            is_in_grace: stored.end(Audience::Sender) <= now && stored.end(Audience::Routes) > now,
+            is_in_grace: stored.end(Audience::Sender) <= now && shown.ends_at > now,
             has_timed_out: false,
             is_covered: self.delivery.is_left_to_alertmanager(stored.id),
-            facts: self.backup.facts(stored.id).filter(|_| !self.has_local_routes()).cloned(),
+            facts: self.backup.facts(stored.id).filter(|_| !self.has_only_local_routes()).cloned(),
             began_at: Timestamp::ZERO,
             accepted: 0,
             pending: 0,
@@ -335,13 +336,18 @@ impl StatusView {
     pub fn next_escalations(&self, alert: &LiveAlert) -> Vec<&NextEscalation> {
         let mut next: Vec<&NextEscalation> = self.escalations.of(alert).collect();
         // The clocks run on until the group's next flush.
-        if !next.is_empty()
-            && (alert.is_covered
-                || self.acknowledgement(alert).is_some()
-                || self.mute_reason(alert).is_some())
-        {
-            next.clear();
-        }
+        let Some(plan) =
+            self.delivery.as_ref().filter(|_| !next.is_empty()).map(DeliveryView::plan)
+        else {
+            return next;
+        };
+        let targets = self.targets(alert, None);
+        next.retain(|next| {
+            let root = plan.root_of_receiver(&next.rule.from);
+            !(alert.is_covered && root == Root::First)
+                && self.acknowledgement(alert).is_none()
+                && self.mute_reason_in(root, alert, &targets).is_none()
+        });
         next
     }
 
@@ -364,16 +370,22 @@ impl StatusView {
         delivery.targets(&alert.alert.labels, before)
     }
 
-    /// The silence or inhibition that mutes an alert.
+    /// The silence or inhibition that mutes an alert in all roots. `targets` are its [`Self::targets`].
     #[must_use]
-    pub fn mute_reason(&self, alert: &LiveAlert) -> Option<MuteReason> {
-        self.mute_reason_with_targets(alert, &self.targets(alert, None))
+    pub fn mute_reason(&self, alert: &LiveAlert, targets: &[Target]) -> Option<MuteReason> {
+        let first = self.mute_reason_in(Root::First, alert, targets);
+        if !self.delivery.as_ref()?.plan().has_second_root() {
+            return first;
+        }
+        let second = self.mute_reason_in(Root::Second, alert, targets);
+        second.filter(|_| first.is_some() || alert.is_covered)
     }
 
-    /// The same, with the alert's `targets` already known.
+    /// The same for one root.
     #[must_use]
-    pub fn mute_reason_with_targets(
+    pub fn mute_reason_in(
         &self,
+        root: Root,
         alert: &LiveAlert,
         targets: &[Target],
     ) -> Option<MuteReason> {
@@ -383,12 +395,17 @@ impl StatusView {
             return Some(MuteReason::Silenced(Arc::clone(silence)));
         }
         // The Alertmanagers have their own inhibition rules. tocsin knows only their silences.
-        if alert.is_covered {
+        if alert.is_covered && root == Root::First {
             return None;
         }
         let (_, inhibitor) =
-            self.delivery.as_ref()?.inhibitor(targets, &alert.alert.labels, self.at)?;
+            self.delivery.as_ref()?.inhibitor(root, targets, &alert.alert.labels, self.at)?;
         Some(MuteReason::Inhibited(inhibitor))
+    }
+
+    #[must_use]
+    pub fn root_of(&self, group: &LiveGroup) -> Root {
+        self.delivery.as_ref().map_or(Root::First, |it| it.plan().root_of(&group.options.role))
     }
 
     /// The `wanted` silences that match an alert.

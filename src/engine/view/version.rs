@@ -24,8 +24,10 @@ impl Engine {
         let delivery = &self.delivery;
         let grace = self.delivery.grace;
         let ends = self.alerts.iter().flat_map(|stored| {
-            let ends = [Audience::Sender, Audience::Routes].map(|to| stored.end(to));
-            ends.into_iter().chain([grace.end_of(stored), grace.inhibits_until(stored)])
+            let ends =
+                [Audience::Sender, Audience::Routes, Audience::Anyone].map(|to| stored.end(to));
+            ends.into_iter()
+                .chain([grace.end_of(&(stored, Audience::Anyone)), grace.inhibits_until(stored)])
         });
 
         let silences = delivery.silences().table().iter();

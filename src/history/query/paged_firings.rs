@@ -140,7 +140,7 @@ impl<'a> Firings<'a> {
             all.update(one.alert, one.at, |firing| firing.observed.push(one));
         }
         for record in own() {
-            // A peer's row does not say whether it paged as a backup.
+            // Until 0.14.0, a peer's row did not say whether it paged as a backup.
             let is_local =
                 !record.is_backup && (has_local_routes || record.sender == Sender::Tocsin);
             for alert in record.counted() {

@@ -55,6 +55,7 @@ impl RowWriter<'_> {
                 rule: Cow::Borrowed(event.rules.route(group.route)),
                 escalation: event.rules.escalation(group.route),
                 group_labels: Some(&group.labels),
+                backup: event.rules.is_backup(group.route),
                 ..NotificationRow::default()
             };
             if !alerts.is_empty() {

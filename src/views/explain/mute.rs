@@ -17,11 +17,13 @@ impl GroupMute {
     /// Returns what currently mutes `group`.
     pub(crate) fn of(live: &StatusView, group: &LiveGroup) -> Option<Self> {
         // While the Alertmanagers notify, their own time intervals apply.
-        let delivery = live.delivery.as_ref().filter(|_| !live.is_idle)?;
-        let options = &group.options;
+        let delivery = live.delivery.as_ref()?;
+        let options = Some(&group.options).filter(|it| it.role.is_local() || !live.is_idle)?;
         let (names, until) = delivery.muted(options, live.at)?;
-        let muting =
-            delivery.plan().time_intervals.containing(&options.mute_time_intervals, live.at);
+        let muting = delivery
+            .plan()
+            .time_intervals_of(live.root_of(group))
+            .containing(&options.mute_time_intervals, live.at);
         Some(Self { names: names.join(", "), is_outside: muting.is_empty(), until })
     }
 }

@@ -162,7 +162,7 @@ pub(crate) struct UnmatchedRule {
     pub(crate) position: Position,
 }
 
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Next {
     pub(crate) at: String,

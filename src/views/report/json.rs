@@ -84,7 +84,8 @@ pub(super) fn render(
         report.paging = Some(count_pages(request, activity, &sent, &pages));
     }
 
-    let has_local_routes = delivers(&request.rules);
+    let has_second_root = request.rules.plan().is_some_and(|plan| plan.has_second_root());
+    let has_local_routes = has_second_root || delivers(&request.rules);
     let mut all = Vec::new();
     if let Some(paging) = &request.scope.paging {
         let firings =
@@ -107,7 +108,7 @@ pub(super) fn render(
     report.more.not_forwarded = list.more;
 
     // One receiver's pages do not show who got a firing.
-    if has_local_routes && request.scope.receiver.is_none() {
+    if delivers(&request.rules) && request.scope.receiver.is_none() {
         let (total, list) = by_name(activity, &unreached::find(activity, &all), &forwarding);
         (report.totals.unreached, report.unreached) = (total, list.rows);
         report.more.unreached = list.more;

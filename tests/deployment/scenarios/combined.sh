@@ -1,51 +1,119 @@
 # shellcheck shell=bash
-# The recipes for cron jobs, the notifier and the backup on one host, in two orders. None may undo another.
+# The setup and the backup's recipe on one host, in three orders, with an Alertmanager that needs a password.
 
-step_the_peers_start() {
-  reset_alertmanager
-  start_prometheus
+credentials='basic_auth: {username: prometheus, password: PASSWORD}'
+
+step_the_host_is_prepared() {
   prepare_host
+  save /etc/prometheus/web.yml "basic_auth_users: {prometheus: '$(htpasswd -nbB -C 4 prometheus PASSWORD | cut -d: -f2)'}"
+  save /etc/default/prometheus-alertmanager 'ARGS=--web.config.file=/etc/prometheus/web.yml'
 }
 
-# The recipes name the receiver that pages `on-call`.
-reset_alertmanager() {
-  sed s/oncall/on-call/ /share/checkout/examples/compose/alertmanager/alertmanager.yml | sudo tee /etc/prometheus/alertmanager.yml
-  sudo systemctl restart prometheus-alertmanager
+# Prometheus sends only to Alertmanager, and Steady has paged.
+start_without_tocsin() {
+  sudo systemctl disable --now rule-engine tocsin.socket tocsin || true
+  sudo systemctl stop prometheus prometheus-alertmanager
+  sudo rm -rf /etc/{tocsin,default/tocsin,cron.d/export} /var/lib/{tocsin,prometheus/alertmanager/*} /usr/lib/systemd/system/tocsin.* /var/tmp/revoked
+  : | sudo tee /run/requests
+
+  save /etc/prometheus/alertmanager.yml '
+route:
+  receiver: on-call
+  group_by: [alertname]
+  group_wait: 5s
+  group_interval: 15s
+  routes:
+    - {matchers: [severity!=critical], receiver: chat}
+receivers:
+  - {name: chat}
+  - {name: on-call, pagerduty_configs: [{routing_key: key, url: "http://hooks.example.org/pager"}]}'
   resume_alertmanager
+  save /etc/prometheus/rules.yml "$(rules 0)"
+  save /etc/prometheus/prometheus.yml "alerting: {alertmanagers: [{static_configs: [{targets: [alertmanager-0:9093]}], $credentials}]}"$'\n'
+  sudo systemctl restart prometheus
+  retry grep /pager /run/requests
 }
+
+# The recipe's excerpt omits the credentials that Prometheus already has.
+add_the_backup_beside_alertmanager() {
+  guide_configure_the_backup
+  "${1:-guide_set_the_flags}"
+  guide_add_tocsin_to_prometheus
+  sudo sed -i "/alertmanager-0/a \\      $credentials" /etc/prometheus/prometheus.yml
+  guide_start_and_check
+}
+
+add_the_notifier() {
+  guide_send_prometheus_s_alerts
+  guide_monitor_tocsin
+  guide_add_a_rule_engine
+  guide_watch_a_cron_job
+  guide_name_your_pagers
+  guide_add_local_routes
+}
+
+set_missed() {
+  save /etc/prometheus/rules.yml "$(rules "$1")"
+  sudo systemctl reload prometheus
+}
+
+each_has_once() { received 1 "/local $1:Missed" && received 1 "/backup $1:Missed"; }
 
 everything_works() {
-  retry prints 'If Alertmanager does not page, tocsin does' tocsin check
+  guide_test_the_receivers
+  prints 'If Alertmanager does not page, tocsin does' tocsin check
   prints '1 watched' tocsin check
   retry is_forwarded Watchdog
-
-  : | sudo tee /run/requests
   retry grep /ping/TOKEN /run/requests
+  # No step has let Steady resolve, or page again.
+  received 1 /pager
 
-  fails sudo -u www-data sh -c "$(sed -n 's/.* www-data //; s/export-orders/& Failed/p' /etc/cron.d/export)"
-  retry is_forwarded ExportFailed
+  sudo sed -i 's/^route:$/&\n  group_wait: 5s\n  group_interval: 15s/' /etc/tocsin/routes.yml
+  curl -fsS -X POST localhost:9095/-/reload
+  revoke_the_pagers_key
+  set_missed 1
+  retry each_has_once firing
+  set_missed 0
+  retry each_has_once resolved
+  each_has_once firing
 }
 
-step_cron_then_the_notifier_then_the_backup() {
-  guide_install_the_service
-  guide_list_your_alertmanagers
-  guide_watch_a_cron_job
-  guide_run_it_as_a_service
-  guide_page_a_backup_with_systemd
+step_the_notifier_then_the_backup() {
+  start_without_tocsin
+  set_up_forwarding
+  add_the_notifier
+  guide_configure_the_backup
+  guide_set_the_flags
+  guide_start_and_check
   everything_works
 }
 
-step_everything_is_removed() {
-  sudo systemctl disable --now rule-engine tocsin.socket tocsin
-  sudo rm -r /etc/{tocsin,default/tocsin,cron.d/export} /var/lib/tocsin /usr/lib/systemd/system/tocsin.*
-  reset_alertmanager
-  start_prometheus
+step_the_backup_then_the_notifier() {
+  start_without_tocsin
+  set_up_forwarding
+  add_the_backup_beside_alertmanager
+  add_the_notifier
+  everything_works
 }
 
-step_the_backup_then_the_notifier_then_cron() {
+set_the_flags_of_0_14() {
+  save /etc/tocsin/forward.yml "alerting: {alertmanagers: [{static_configs: [{targets: [alertmanager-0:9093]}], $credentials}]}"
+  save '/etc/default/tocsin, additions' 'ALERTMANAGERS=
+BACKUP="--prometheus.url=http://localhost:9090 \
+  --config.file=/etc/tocsin/fallback.yml \
+  --delivery.pagers=pagerduty \
+  --config.file=/etc/tocsin/tocsin.yml \
+  --config.file=/etc/tocsin/forward.yml \
+  --web.external-url=http://localhost:9095"'
+}
+
+step_the_backup_of_0_14_then_the_notifier() {
+  start_without_tocsin
   guide_install_the_service
-  guide_page_a_backup_with_systemd
-  guide_run_it_as_a_service
-  guide_watch_a_cron_job
+  guide_connect_a_switch
+  add_the_backup_beside_alertmanager set_the_flags_of_0_14
+  guide_list_your_alertmanagers
+  guide_check_forwarding
+  add_the_notifier
   everything_works
 }

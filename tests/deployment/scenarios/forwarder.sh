@@ -5,8 +5,7 @@ step_the_recipe_works() {
   start_fast_alertmanager
   prepare_host
 
-  guide_install_the_service
-  guide_list_your_alertmanagers
+  set_up_forwarding
   guide_watch_a_cron_job
   guide_use_a_systemd_timer
   guide_push_with_curl

@@ -8,9 +8,8 @@ step_the_recipe_works() {
   prepare_host
   sudo mount -t tmpfs -o size=1m none /srv
 
-  guide_install_the_service
-  guide_list_your_alertmanagers
-  guide_run_it_as_a_service
+  set_up_forwarding
+  guide_add_a_rule_engine
   guide_add_local_routes
   retry is_forwarded Watchdog
 }

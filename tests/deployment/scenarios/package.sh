@@ -18,10 +18,8 @@ step_prometheus_and_alertmanager_start() {
   start_prometheus
 }
 
-# The backup gets its Alertmanagers from Prometheus, so a wrong list does no harm.
 step_the_recipe_works() {
-  guide_install_the_service
-  save /etc/tocsin/alertmanagers.yml '- targets: ["127.0.0.1:1"]'
+  set_up_forwarding
   guide_page_a_backup_with_systemd
   received 1 '/backup firing:TocsinTestNotification'
   retry grep /ping/TOKEN /run/requests

@@ -5,8 +5,7 @@ step_the_recipe_works() {
   start_fast_alertmanager
   prepare_host
 
-  guide_install_the_service
-  guide_list_your_alertmanagers
+  set_up_forwarding
   guide_watch_a_cron_job
   prints 3733:tocsin:tocsin stat -c %a:%U:%G /var/spool/tocsin
 }

@@ -41,7 +41,7 @@ step_a_user_must_join_the_group() {
 }
 
 step_the_recipes_add_to_the_old_flags() {
-  guide_run_it_as_a_service
+  guide_add_a_rule_engine
   guide_add_local_routes
 }
 

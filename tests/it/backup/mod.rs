@@ -8,4 +8,5 @@ mod pagers;
 mod paging;
 mod polling;
 pub(crate) mod protection;
+mod two_roots;
 mod upstream;

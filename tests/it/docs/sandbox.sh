@@ -80,6 +80,11 @@ save() {
     printf %s "$2" >>/etc/default/tocsin
     return
   fi
+  if [ "$1" = '/etc/prometheus/prometheus.yml, additions' ]; then
+    sed -i /^rule_files/d "${1%,*}"
+    printf %s "${2/rule_files:/$'rule_files:\n  - rules.yml'}" >>"${1%,*}"
+    return
+  fi
   mkdir -p "$(dirname "$1")"
   printf %s "$2" >"$1"
   # The guides show only the part of a running Prometheus's file that changes.
@@ -392,8 +397,6 @@ after_permanent() {
   cd "$work" || return
   sed -i 's/^route: {/&group_wait: 0s, /' /etc/tocsin/fallback.yml
   sed -i s/27h/1s/ /etc/tocsin/jobs.yml
-  # The backup gets its Alertmanagers from Prometheus.
-  save /etc/tocsin/alertmanagers.yml '- targets: ["127.0.0.1:1"]'
   sha256sum /etc/tocsin/* /etc/default/tocsin >edited
   sudo packaging/install.sh .cargo/bin/tocsin
   sha256sum --check edited
@@ -457,8 +460,6 @@ fire_from_every_sender() {
   kill -HUP "$prometheus_pid"
 
   fallocate --length 1m /srv/full
-  install examples/rule_engine.py /usr/local/bin
-  setpriv --reuid=$service_user --regid=$service_user --groups=tocsin rule_engine.py /run/tocsin/tocsin.sock /srv 2>"$work/rule-engine.log" &
 
   # The job is not installed, so it exits with 127.
   setpriv --reuid=www-data --regid=www-data --init-groups sh -c "$(sed -n 's/.* www-data //p' /etc/cron.d/export)" || [ $? = 127 ]
@@ -469,7 +470,8 @@ after_whole_setup() {
     retry both_paths_got $alert firing trigger
   done
   retry grep -q 'heartbeat from' "$work/webhook.log"
-  [[ $(tocsin check) == *'1 watched'* ]]
+  [[ $(tocsin check) == *'1 watched'*Receivers*Backup* ]]
+  retry shows 'localhost:9090/api/v1/query?query=tocsin_protected' '"job":"tocsin"'
 }
 
 # The installed service, which forwards to the Alertmanagers in the list $1.
@@ -539,7 +541,7 @@ before_pair() {
   with_prometheus
   with_forwarder 'alertmanager-0:9093, alertmanager-1:9093'
   sed -i 's/^route:$/&\n  group_wait: 0s/' /etc/tocsin/routes.yml
-  echo 'LOCAL_ROUTES="--config.file=/etc/tocsin/routes.yml --delivery.local=always"' >>/etc/default/tocsin
+  echo 'LOCAL_ROUTES="--delivery.local-routes=/etc/tocsin/routes.yml"' >>/etc/default/tocsin
   has_peer=true
 }
 
@@ -557,12 +559,7 @@ after_pair() {
 before_deployment() {
   with_prometheus
   with_checkout
-  packaging/install.sh .cargo/bin/tocsin
   save /etc/prometheus/alertmanager.password secret
-  save /etc/tocsin/fallback.yml '
-route: {receiver: backup}
-receivers: [{name: backup, webhook_configs: [{url: "http://hooks.example.org/backup"}]}]
-'
 }
 
 after_deployment() {

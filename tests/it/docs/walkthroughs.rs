@@ -48,6 +48,13 @@ fn script(page: &Page) -> String {
     steps.collect()
 }
 
+const FORWARDING: [&str; 4] = [
+    "docs/setup.md#1-install-the-service",
+    "docs/setup.md#2-connect-a-switch",
+    "docs/setup.md#3-list-your-alertmanagers",
+    "docs/setup.md#4-check-forwarding",
+];
+
 /// Follows each linked section or page, between the sandbox's functions `before_NAME` and
 /// `after_NAME`.
 async fn follow(name: &str, links: &[&str]) {
@@ -108,13 +115,13 @@ async fn the_trial_and_the_rehearsal_work() {
 #[ignore = "needs real peers"]
 async fn every_deployment_works() {
     let sections = [
-        "docs/install.md#list-your-alertmanagers",
+        "docs/setup.md#5-send-prometheuss-alerts",
         "docs/notifier/README.md#forward-for-prometheus",
         "docs/backup/other-setups.md#list-the-alertmanagers-yourself",
         "docs/backup/other-setups.md#alertmanagers-with-a-password",
         "docs/replacing-alertmanager/README.md#standalone-mode",
     ];
-    follow("deployment", &sections).await;
+    follow("deployment", &[&FORWARDING, &sections[..]].concat()).await;
 }
 
 #[tokio::test]
@@ -133,22 +140,25 @@ async fn the_rust_rule_engine_fires_and_resolves_over_the_socket() {
 #[ignore = "needs real peers and systemd"]
 async fn the_notifier_works_as_a_service_with_the_python_rule_engine() {
     let sections = [
-        "docs/install.md#install-the-service",
-        "docs/install.md#list-your-alertmanagers",
-        "docs/notifier/README.md#run-it-as-a-service",
-        "docs/notifier/README.md#add-local-routes",
-        // This must undo neither the discovery file nor the local routes.
-        "docs/scripts.md#watch-a-cron-job",
+        "docs/setup.md#7-add-a-rule-engine",
+        "docs/setup.md#10-add-local-routes",
+        "docs/setup.md#8-watch-a-cron-job",
     ];
-    follow("service", &sections).await;
+    follow("service", &[&FORWARDING, &sections[..]].concat()).await;
 }
 
 #[tokio::test]
 #[ignore = "needs real peers and systemd"]
 async fn the_whole_setup_works_and_shows_who_was_paged() {
-    let setup = script(&Page::section("docs/notifier/README.md#the-whole-setup"));
-    let history = script(&Page::section("docs/on-call.md#find-out-who-was-paged"));
-    run_in_sandbox("whole_setup", &format!("{setup}fire_from_every_sender\n{history}")).await;
+    let setup = script(&Page::read("docs/setup.md"));
+    let [flags, start, history] = [
+        "docs/backup/README.md#4-set-the-flags",
+        "docs/backup/README.md#6-start-and-check",
+        "docs/on-call.md#find-out-who-was-paged",
+    ]
+    .map(|link| script(&Page::section(link)));
+    let steps = format!("{setup}{flags}{start}fire_from_every_sender\n{history}");
+    run_in_sandbox("whole_setup", &steps).await;
 }
 
 #[tokio::test]
@@ -190,15 +200,14 @@ async fn the_readme_works() {
 #[ignore = "needs real peers, systemd and docker-compose"]
 async fn the_systemd_and_compose_recipes_work() {
     let sections = [
-        "docs/install.md#install-the-service",
-        "docs/install.md#list-your-alertmanagers",
+        "docs/setup.md#8-watch-a-cron-job",
         "docs/scripts.md",
         "docs/backup/README.md#name-your-pagers",
         "docs/backup/README.md#page-a-backup-with-systemd",
         "docs/backup/README.md#change-the-backup",
         "docs/install.md#page-a-backup-with-docker-compose",
     ];
-    follow("permanent", &sections).await;
+    follow("permanent", &[&FORWARDING, &sections[..]].concat()).await;
 }
 
 #[tokio::test]

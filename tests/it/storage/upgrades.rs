@@ -5,6 +5,7 @@ mod events;
 mod history;
 mod main_mode;
 mod restarted;
+mod two_roots;
 mod unreadable;
 mod virtual_time;
 

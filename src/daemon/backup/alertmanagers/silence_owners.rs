@@ -38,7 +38,7 @@ impl Upstream {
         }
         let oldest = clock::now() - view.plan().options().retention;
         // A silence that was made beside local routes stays tocsin's own, even if a peer lists it.
-        let has_local_routes = view.plan().has_local_routes();
+        let has_local_routes = view.plan().has_only_local_routes();
         let is_own =
             |id: &str| has_local_routes && !owners.is_copy(id) && view.silences().get(id).is_some();
         let kept = listed.iter().filter(|it| is_copy(it) && it.ends_at > oldest && !is_own(&it.id));

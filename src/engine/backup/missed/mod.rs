@@ -5,13 +5,15 @@
 //! Alertmanager's retries could deliver it until 03:16:30. If they do not, tocsin then raises
 //! `PagesMissed`.
 //!
+//! Without a backup, local routes get that alert, for the pages that they have not delivered either.
+//!
 //! | Question | Module |
 //! |---|---|
 //! | Which firings are reported, and to which receivers? | `selection` |
 //! | Which of them share an alert, and when is it due? | `queue` |
 //! | What does the alert say? | `batch` |
 //! | When does it fire and resolve? | `review` |
-//! | What if there is no backup? | `unreported` |
+//! | What does the check report without a backup? | `unreported` |
 
 pub(in crate::engine) mod batch;
 pub(in crate::engine) mod queue;

@@ -135,12 +135,12 @@ impl Engine {
         }
     }
 
-    /// Returns true if tocsin has a backup, and its routes lead this `PagesMissed` to an
-    /// integration.
+    /// Returns true if the routes lead this `PagesMissed` to an integration.
     fn is_turned_on(&self, labels: &LabelSet) -> bool {
         let Some(plan) = &self.delivery.plan else { return false };
         let mut routes = plan.routes.matching(labels).into_iter();
-        plan.backup.is_some() && routes.any(|route| plan.integrations_of(route).next().is_some())
+        plan.reports_missed_pages()
+            && routes.any(|route| plan.integrations_of(route).next().is_some())
     }
 
     /// Stores and journals an alert as if it had been pushed. The limits for pushed alerts do not

@@ -1,4 +1,4 @@
-//! Whom to wake for a lost page: the backup's receivers that would have got the firing if it had
+//! Whom to wake for a lost page: the first root's receivers that would have got the firing if it had
 //! kept firing. [`FiringFacts::losses`] decides whether a page was lost.
 //!
 //! That is known only minutes after the firing's end. Suppose that an alert is acknowledged at
@@ -77,7 +77,8 @@ impl Engine {
         };
         let labels = &stored.alert.labels;
         // A silence may have been copied or compared only after the end.
-        if plan.backup.as_ref().is_none_or(|policy| policy.is_dropped_everywhere(labels))
+        if !plan.reports_missed_pages()
+            || plan.backup.as_ref().is_some_and(|policy| policy.is_dropped_everywhere(labels))
             || delivery.silences.known_mute(id, fired.end).is_some()
         {
             return;

@@ -1,4 +1,4 @@
-//! Without a backup, there is no one to tell of a lost page. `tocsin check` reports it instead.
+//! Without a backup, nothing replaces a failing pager. So `tocsin check` reports the pages that it has lost.
 
 use super::queue::Unreported;
 use crate::engine::backup::outcome::open::FiringKey;

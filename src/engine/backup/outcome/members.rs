@@ -12,6 +12,7 @@ use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::marker::AlertState;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::engine::Engine;
+use crate::engine::routing::root::Root;
 use crate::model::{AlertId, Timestamp};
 
 /// An alert in one of its groups.
@@ -27,10 +28,10 @@ pub(in crate::engine) enum Receipt {
 }
 
 impl Engine {
-    /// The alert's groups in tocsin's own dispatcher, which sends the backup's pages.
+    /// The alert's groups in the first root. A local notification never excuses the backup.
     pub(super) fn members(&self, id: AlertId) -> Vec<Member<'_>> {
         let Some(stored) = self.alerts.get_by_id(id) else { return Vec::new() };
-        let slots = self.delivery.slots_of(&stored.alert.labels).into_iter();
+        let slots = self.delivery.slots_in(Root::First, &stored.alert.labels).into_iter();
         let groups = slots.filter_map(|slot| self.delivery.dispatcher.group(slot));
         groups.filter_map(|group| Some((group, group.member(id)?))).collect()
     }
@@ -55,8 +56,9 @@ impl Engine {
         self.members(id).iter().any(|(_, member)| member.has_paged_any())
     }
 
+    /// Returns false if there is a backup.
     pub(in crate::engine::backup) fn has_reached_local_route(&self, id: AlertId) -> bool {
-        self.has_local_routes() && self.has_reached_backup(id)
+        self.has_only_local_routes() && self.has_reached_backup(id)
     }
 
     pub(in crate::engine::backup) fn is_acknowledged(&self, now: Timestamp, id: AlertId) -> bool {

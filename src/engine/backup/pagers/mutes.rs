@@ -157,7 +157,7 @@ impl CopiedMutes {
 /// The time interval that mutes a route. One that was copied without times mutes nothing.
 pub(crate) fn muting_interval(plan: &Plan, route: usize, now: Timestamp) -> Option<Arc<str>> {
     let options = &plan.routes.get(route)?.options;
-    let intervals = &plan.time_intervals;
+    let intervals = plan.time_intervals_of(plan.root_of(&options.role));
     if let Some(name) = intervals.containing(&options.mute_time_intervals, now).pop() {
         return Some(name);
     }

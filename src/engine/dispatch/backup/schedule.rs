@@ -10,9 +10,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::engine::dispatch::group::GroupSlot;
+use crate::engine::dispatch::group::{AggregationGroup, GroupSlot};
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::dispatch::pipeline::wait::{peer_wait, reschedule_wait};
+use crate::engine::routing::root::Root;
 use crate::model::{Alert, AlertId, Timestamp};
 
 /// A storm of muted alerts would otherwise flush its whole group at every push.
@@ -28,7 +29,7 @@ impl LocalDelivery {
         now: Timestamp,
     ) {
         let members = alerts.iter().flat_map(|(id, alert)| {
-            self.slots_of(&alert.labels).into_iter().map(move |slot| (slot, *id))
+            self.slots_in(Root::First, &alert.labels).into_iter().map(move |slot| (slot, *id))
         });
         let members: Vec<(GroupSlot, AlertId)> = members.collect();
         let slots: BTreeSet<GroupSlot> = members.iter().map(|(slot, _)| *slot).collect();
@@ -96,8 +97,10 @@ impl LocalDelivery {
     /// Flushes the groups that were held back until `held_until` after a startup.
     pub(in crate::engine) fn flush_held(&mut self, held_until: Timestamp, now: Timestamp) {
         for slot in self.dispatcher.slots() {
-            if self.dispatcher.group(slot).is_some_and(|group| group.next_flush == Some(held_until))
-            {
+            let is_held = |group: &AggregationGroup| {
+                group.next_flush == Some(held_until) && !group.role().is_local()
+            };
+            if self.dispatcher.group(slot).is_some_and(is_held) {
                 self.dispatcher.schedule(slot, Some(now));
             }
         }

@@ -78,7 +78,7 @@ impl LocalDelivery {
         let mut all = BTreeSet::new();
         let mut paging = BTreeSet::new();
         let mut served = BTreeSet::new();
-        for group in self.dispatcher.groups() {
+        for group in self.dispatcher.groups().filter(|group| !group.role().is_local()) {
             for member in group.members.iter().filter(|member| needs.needs_backup(member.id)) {
                 let id = member.id;
                 if reports_missed_pages(&member.alert.labels) {

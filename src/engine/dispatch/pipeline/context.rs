@@ -17,6 +17,7 @@ use crate::engine::dispatch::scheduler::Scheduler;
 use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::mute::silence::Silences;
 use crate::engine::routing::plan::Plan;
+use crate::engine::routing::root::Root;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, Balance, IntegrationId, LogKey, Timestamp};
 
@@ -43,6 +44,10 @@ pub(crate) struct FlushContext<'a> {
 }
 
 impl FlushContext<'_> {
+    pub(super) fn root(&self) -> Root {
+        self.plan.root_of(self.group.role())
+    }
+
     /// Has the outcomes reviewed that this flush of a backup can change.
     pub(super) fn touch(&mut self, batch: &FlushBatch) {
         let Some(needs) = self.needs else { return };

@@ -77,7 +77,10 @@ fn is_withdrawn(alert: &FlushAlert, context: &mut FlushContext<'_>) -> bool {
     }
     let (labels, now) = (&alert.alert.labels, context.now);
     context.is_not_due(alert.id)
-        || context.inhibitor.muted_by(context.plan, labels, now, &mut Vec::new()).is_some()
+        || context
+            .inhibitor
+            .muted_in(context.plan, context.root(), labels, now, &mut Vec::new())
+            .is_some()
         || context.silences.muted_by(alert.id, labels, now).is_some()
 }
 

@@ -9,11 +9,11 @@ use crate::engine::report::MutedBy;
 use crate::model::Suppression;
 
 pub(super) fn inhibit(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
-    let mut scratch = Vec::new();
+    let (root, mut scratch) = (context.root(), Vec::new());
     drop_muted(batch, Suppression::Inhibition, context.counts, |alert| {
         let labels = &alert.alert.labels;
         let (rule, source) =
-            context.inhibitor.muted_by(context.plan, labels, context.now, &mut scratch)?;
+            context.inhibitor.muted_in(context.plan, root, labels, context.now, &mut scratch)?;
         Some(MutedBy::Inhibition { rule, source: Arc::clone(source) })
     });
 }

@@ -46,9 +46,7 @@ pub(super) fn start(
     mark_attempted(run.bit, batch, context);
     begin_ticket(run, batch, context);
 
-    if !run.ticket.is_limited
-        && context.outbox.has_capacity(&run.integration, context.plan.options().max_requests)
-    {
+    if !run.ticket.is_limited && context.outbox.has_capacity(&run.integration, context.plan) {
         attempt(run, index, batch, context);
     } else {
         queue(run, context);

@@ -268,6 +268,7 @@ fn fixture() -> (Plan, Silences) {
         has_timeout: false,
     };
     let definition = PlanDefinition {
+        second_root: None,
         entries: Vec::new(),
         escalations: Vec::new(),
         routes: vec![root, child],

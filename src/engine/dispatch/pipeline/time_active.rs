@@ -8,7 +8,9 @@ use crate::model::Suppression;
 
 pub(super) fn time_active(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
     let names = &batch.options.active_time_intervals;
-    if names.is_empty() || !context.plan.time_intervals.containing(names, batch.at).is_empty() {
+    if names.is_empty()
+        || !context.plan.time_intervals_of(context.root()).containing(names, batch.at).is_empty()
+    {
         return;
     }
     let by = MutedBy::Time(names.as_slice().into());

@@ -7,8 +7,10 @@ use crate::engine::report::MutedBy;
 use crate::model::Suppression;
 
 pub(super) fn time_mute(batch: &mut FlushBatch, context: &mut FlushContext<'_>) {
-    let names =
-        context.plan.time_intervals.containing(&batch.options.mute_time_intervals, batch.at);
+    let names = context
+        .plan
+        .time_intervals_of(context.root())
+        .containing(&batch.options.mute_time_intervals, batch.at);
     if names.is_empty() {
         return;
     }

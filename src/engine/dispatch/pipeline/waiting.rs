@@ -122,11 +122,12 @@ fn present_mutes(
     batch: &FlushBatch,
     context: &mut FlushContext<'_>,
 ) -> Vec<Option<Suppression>> {
+    let root = context.root();
     let FlushContext { plan, needs, inhibitor, silences, now, .. } = context;
     let mut scratch = Vec::new();
     let mute_of = |alert: &FlushAlert| {
         let labels = &alert.alert.labels;
-        if inhibitor.muted_by(plan, labels, *now, &mut scratch).is_some() {
+        if inhibitor.muted_in(plan, root, labels, *now, &mut scratch).is_some() {
             Some(Suppression::Inhibition)
         } else if silences.mutes(alert.id, labels, *now)
             && !is_overdue_elsewhere(alert, plan, *needs, silences, *now)

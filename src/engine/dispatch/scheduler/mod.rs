@@ -22,6 +22,8 @@ pub(crate) use self::ticket::Ticket;
 use super::flush::{Flush, IntegrationRun};
 use super::group::GroupSlot;
 use super::outbox::Outbox;
+use crate::engine::routing::plan::Plan;
+use crate::engine::routing::root::Root;
 use crate::model::{DeliveryOutcome, IntegrationId, LogKey, Timestamp};
 
 #[derive(Debug, Default)]
@@ -102,13 +104,25 @@ impl Scheduler {
     }
 
     /// The next step that is due at `now`. Otherwise sets `wake_at`.
-    pub(super) fn next(&mut self, outbox: &Outbox, limit: usize, now: Timestamp) -> Option<Step> {
+    pub(super) fn next(
+        &mut self,
+        outbox: &Outbox,
+        plan: Option<&Plan>,
+        now: Timestamp,
+    ) -> Option<Step> {
         self.lanes.values_mut().for_each(|lane| lane.expire_pace(now));
         self.lanes.retain(|_, lane| !lane.is_idle());
 
-        // Receivers often share a rate limit, so every lane pauses for an earlier peer.
-        let urgent = self.lanes.values().filter_map(IntegrationLane::peer_is_urgent_until);
-        let paused_until = urgent.max().unwrap_or(Timestamp::ZERO);
+        // Receivers often share a rate limit, so all lanes of a root pause for an earlier peer.
+        let root_of =
+            |id: &IntegrationId| plan.map_or(Root::First, |it| it.root_of_receiver(&id.receiver));
+        let mut paused_until = [Timestamp::ZERO; 2];
+        for (id, lane) in &self.lanes {
+            if let Some(until) = lane.peer_is_urgent_until() {
+                let paused = &mut paused_until[root_of(id) as usize];
+                *paused = until.max(*paused);
+            }
+        }
 
         let mut first = None;
         self.wake_at = None;
@@ -120,13 +134,13 @@ impl Scheduler {
             }
 
             let mut turn = lane.next_ready();
-            match lane.next_paced(paused_until, now) {
+            match lane.next_paced(paused_until[root_of(integration) as usize], now) {
                 Some((at, _)) if at > now => keep_least(&mut self.wake_at, at),
                 Some((_, paced)) => keep_least(&mut turn, paced),
                 None => {}
             }
             if let Some(turn) = turn
-                && outbox.has_capacity(integration, limit)
+                && plan.is_some_and(|plan| outbox.has_capacity(integration, plan))
             {
                 keep_least(&mut first, turn);
             }

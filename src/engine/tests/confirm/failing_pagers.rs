@@ -9,7 +9,7 @@ use crate::engine::{DeliveryInput, Input, PlanDefinition, RouteDefinition};
 use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Timestamp};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Setup {
+pub(crate) enum Setup {
     /// Two clustered Alertmanagers.
     Log,
     /// One, with clustering off.
@@ -20,7 +20,7 @@ pub(super) const SETUPS: [Setup; 2] = [Setup::Log, Setup::Counters];
 
 /// The pager `team` is a webhook. `noise` and `Watchdog` go to `chat`, which has this type. The alert
 /// `apart` has a group of its own, and the others share one.
-pub(super) fn config(chat: &str) -> PlanDefinition {
+pub(crate) fn config(chat: &str) -> PlanDefinition {
     let routes = vec![route("name=~noise|Watchdog", "chat"), route("name=apart", "team")];
     let mut definition = routing("team", routes);
     // Alertmanager waits for a hung request until the flush ends.
@@ -29,7 +29,7 @@ pub(super) fn config(chat: &str) -> PlanDefinition {
     definition
 }
 
-pub(super) fn site(setup: Setup, definition: &PlanDefinition, answer: Answer) -> World {
+pub(crate) fn site(setup: Setup, definition: &PlanDefinition, answer: Answer) -> World {
     println!("{setup:?}, {answer:?}");
     quiet_site(setup, definition, answer)
 }

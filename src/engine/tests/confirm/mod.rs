@@ -6,7 +6,7 @@ mod checker;
 mod clock_steps;
 mod counter_simulation;
 mod disturbances;
-mod failing_pagers;
+pub(super) mod failing_pagers;
 mod firings;
 mod hanging_pagers;
 mod missed_flushes;

@@ -14,7 +14,7 @@ use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
-use crate::engine::store::ends::Grace;
+use crate::engine::store::ends::{Grace, Reach};
 use crate::model::lz4::Compressor;
 use crate::model::{
     Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, RemovedOutcome,
@@ -139,8 +139,10 @@ fn extended() -> Vec<u8> {
 
 fn with_paths() -> Vec<u8> {
     let mut record = AlertsRecord::new(at(10), None);
-    for (is_local, is_only_path) in [(false, true), (true, false), (false, false)] {
-        record.set_grace(Grace { is_local, ..Grace::NONE }, is_only_path);
+    let reaches =
+        variants!(Reach: Routes, SecondRoot, Everyone).into_iter().map(|(_, it)| (it, false));
+    for (reach, is_only_path) in std::iter::once((Reach::Everyone, true)).chain(reaches) {
+        record.set_grace(Grace { reach, ..Grace::NONE }, is_only_path);
         record.push(AlertId(1), &alert("DiskFull"), Some(&alert("DiskFull")));
     }
     record.finish(&mut Compressor::default()).unwrap()
@@ -198,6 +200,7 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
         DeliveryRecord::Plan(values::escalation_plan().encode()),
     ));
     all.push(("Plan/rotation".to_owned(), DeliveryRecord::Plan(values::rotation_plan().encode())));
+    all.push(("Plan/roots".to_owned(), DeliveryRecord::Plan(values::two_roots_plan().encode())));
     all.push(("Plan/fallback".to_owned(), DeliveryRecord::Plan(values::backup_plan().encode())));
     let mut add =
         |name: String, event| all.push((format!("Event/{name}"), DeliveryRecord::Input(event)));

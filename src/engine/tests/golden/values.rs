@@ -174,6 +174,14 @@ pub(super) fn backup_plan() -> Plan {
     Plan::new(definition).unwrap()
 }
 
+/// [`backup_plan`] with local routes.
+pub(super) fn two_roots_plan() -> Plan {
+    let mut definition = backup_plan().definition().clone();
+    definition.options.local_name = Some("eu".into());
+    definition.add_root(PlanDefinition { receivers: Vec::new(), ..plan().definition().clone() });
+    Plan::new(definition).unwrap()
+}
+
 /// [`plan`] with an escalation rule of each kind that has a clock.
 pub(super) fn escalation_plan() -> Plan {
     let mut definition = plan().definition().clone();
@@ -217,6 +225,7 @@ pub(super) fn plan() -> Plan {
             equal: vec!["cluster".into()],
         }],
         time_intervals: vec![time_interval("night"), time_interval("day")],
+        second_root: None,
         entries: Vec::new(),
         escalations: Vec::new(),
         options: Options {

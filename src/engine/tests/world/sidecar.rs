@@ -335,7 +335,13 @@ impl World {
             PlanDefinition { options, entries: planned, ..routes.clone() }
         };
         let definition = match &self.local_routes {
-            _ if self.has_backup => Some(with(self.flags.backup(name), &self.backup)),
+            Some(routes) if self.has_backup => {
+                let flags = Options { local_name: Some(name.clone()), ..self.flags.backup(name) };
+                let mut both = with(flags, &self.backup);
+                both.add_root(routes.clone());
+                Some(both)
+            }
+            None if self.has_backup => Some(with(self.flags.backup(name), &self.backup)),
             routes => routes.as_ref().map(|routes| with(self.flags.local_routes(name), routes)),
         };
         let (limits, confirms) = (self.flags.store(), self.flags.confirm);

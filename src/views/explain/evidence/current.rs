@@ -7,7 +7,7 @@ use smol_str::SmolStr;
 
 use super::routing::distinct;
 use crate::engine::{
-    DecisionReason, ForwardStatus, LiveAlert, MuteReason, NextEscalation, NotifyStatus,
+    DecisionReason, ForwardStatus, LiveAlert, MuteReason, NextEscalation, NotifyStatus, Root,
     RouteOptions, StatusView, Withheld, muted_in_all,
 };
 use crate::history::{Rule, Rules};
@@ -91,8 +91,9 @@ impl Mute {
     }
 
     /// Returns the silence or inhibition that mutes `alert`.
-    fn of_alert(live: &StatusView, rules: &Rules, alert: &LiveAlert) -> Option<Self> {
-        let source = match live.mute_reason(alert)? {
+    fn of_alert(live: &StatusView, rules: &Rules, root: Root, alert: &LiveAlert) -> Option<Self> {
+        let targets = live.targets(alert, None);
+        let source = match live.mute_reason_in(root, alert, &targets)? {
             MuteReason::Inhibited(source) => source,
             MuteReason::Silenced(silence) => {
                 let reason = format!("silenced by {}", truncate_for_display(&silence.created_by));
@@ -104,8 +105,7 @@ impl Mute {
             }
         };
         let delivery = live.delivery.as_ref()?;
-        let targets = live.targets(alert, None);
-        let (index, _) = delivery.inhibitor(&targets, &alert.alert.labels, live.at)?;
+        let (index, _) = delivery.inhibitor(root, &targets, &alert.alert.labels, live.at)?;
         let reason = format!("inhibited by {}", truncate_for_display(source.name()));
         Some(Self {
             equal: delivery.plan().inhibit_rules.get(index)?.equal.clone(),
@@ -121,16 +121,17 @@ impl Mute {
 }
 
 impl CurrentState {
-    /// Reads the state of `alert`, for one receiver or for all.
+    /// Reads the state of `alert` in a root, for one receiver or for all.
     pub(super) fn of(
         live: &StatusView,
         rules: &Rules,
+        root: Root,
         alert: &LiveAlert,
         receiver: Option<&str>,
     ) -> Self {
         let mut statuses = Vec::new();
         let mut group_mutes = Vec::new();
-        for (group, member) in live.groups_of(alert.id) {
+        for (group, member) in live.groups_of(alert.id).filter(|(it, _)| live.root_of(it) == root) {
             if receiver.is_some_and(|receiver| *group.options.receiver != *receiver) {
                 continue;
             }
@@ -148,7 +149,8 @@ impl CurrentState {
         }
 
         let escalations = live.next_escalations(alert).into_iter().filter(|next| {
-            receiver.is_none_or(|name| name == &*next.rule.from || name == &*next.rule.to)
+            rules.plan().is_some_and(|plan| plan.root_of_receiver(&next.rule.from) == root)
+                && receiver.is_none_or(|name| name == &*next.rule.from || name == &*next.rule.to)
         });
         let urls = |wanted: ForwardStatus<'_>| {
             let all = live.at_alertmanagers(alert);
@@ -158,10 +160,10 @@ impl CurrentState {
         Self {
             alert: Arc::clone(&alert.alert),
             starts_at: alert.starts_at,
-            mute: Mute::of_alert(live, rules, alert)
+            mute: Mute::of_alert(live, rules, root, alert)
                 .or_else(|| muted_in_all(group_mutes).as_ref().map(Mute::of_group)),
-            is_covered: alert.is_covered,
-            withheld: live.withheld(alert.id).cloned(),
+            is_covered: alert.is_covered && root == Root::First,
+            withheld: live.withheld(alert.id).filter(|_| root == Root::First).cloned(),
             acknowledgement: live
                 .acknowledgements(alert)
                 .into_iter()

@@ -15,8 +15,10 @@ use super::question::{Absence, ExplainError, Question, Sources, check_receiver};
 use super::routing::Routing;
 use super::types::{AlertEvidence, Alertmanagers, Configurations, Missing};
 use crate::engine::DecisionReason;
+use crate::engine::{Plan, Root};
 use crate::history::{
-    AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError, RecordedFiring, Scope,
+    AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError, NotificationRecord,
+    RecordedFiring, Scope,
 };
 use crate::model::{
     Alert, ConfirmationState, FiringFacts, LabelSet, Matchers, Silence, Timestamp, UpstreamMute,
@@ -54,8 +56,7 @@ pub(crate) fn gather(
         read(sources, |history| history.alert_histories(&all, question.at))?.into_iter();
     let mut found = all.iter().map(|labels| {
         let past = histories.next().unwrap_or_default();
-        let evidence = of_alert(sources, question, labels, past, &gaps)?;
-        evidence.map(|evidence| narrow(evidence, sources, question)).transpose()
+        of_all_roots(sources, question, labels, past, &gaps)
     });
 
     let Some(mut evidence) = found.next().transpose()?.flatten() else {
@@ -84,7 +85,9 @@ pub(crate) fn gather(
         let firing = possible_inhibitors(sources, &evidence)?;
         let is_recorded = evidence.config.is_recorded;
         let unmatched = is_recorded.then(|| evidence.config.routing.unmatched(&labels, &firing));
-        evidence.unmatched = Some(unmatched.unwrap_or_default());
+        let local =
+            evidence.local.iter().flat_map(|it| it.config.routing.unmatched(&labels, &firing));
+        evidence.unmatched = Some(unmatched.into_iter().flatten().chain(local).collect());
     }
 
     let dropped = last_dropped(sources, question, evidence.began.min(evidence.at - DROP_LOOKBACK))?;
@@ -96,6 +99,54 @@ pub(crate) fn gather(
         }
         _ => Ok(AlertEvidence { dropped, ..evidence }),
     }
+}
+
+/// Gathers the evidence about each root as if it were alone, so that no view takes a local notification
+/// for the backup's page. A question about a local receiver gets only that root.
+fn of_all_roots(
+    sources: &Sources,
+    question: &Question<'_>,
+    labels: &LabelSet,
+    past: AlertHistory,
+    gaps: &[Gap],
+) -> Result<Option<AlertEvidence>, ExplainError> {
+    let of = |root, past| of_alert(sources, question, root, labels, past, gaps);
+    let Some(mut first) = of(Root::First, past.clone())? else { return Ok(None) };
+    let plan = first.config.routing.rules.plan().filter(|plan| plan.has_second_root()).cloned();
+    let Some(plan) = plan else { return narrow(first, sources, question).map(Some) };
+    let Some(mut local) = of(Root::Second, past)? else { return Ok(None) };
+
+    keep_root(&mut first, &plan, Root::First);
+    keep_root(&mut local, &plan, Root::Second);
+    local.facts = None;
+    let evidence = match question.receiver {
+        None => AlertEvidence { local: Some(Box::new(narrow(local, sources, question)?)), ..first },
+        Some(name)
+            if local.config.routing.leads_to(name) && !first.config.routing.leads_to(name) =>
+        {
+            local
+        }
+        Some(_) => first,
+    };
+    narrow(evidence, sources, question).map(Some)
+}
+
+/// Removes the notifications and decisions of the other root.
+fn keep_root(evidence: &mut AlertEvidence, plan: &Plan, root: Root) {
+    let root_of = |record: &NotificationRecord| match &record.escalation {
+        _ if record.backup => Root::First,
+        Some(rule) => plan.root_of_receiver(&rule.from),
+        None => plan.root_of_receiver(&record.receiver),
+    };
+    evidence.past.notifications.retain(|record| root_of(record) == root);
+    evidence.earlier.retain(|record| root_of(record) == root);
+
+    // A decision has only the hash of its receiver's name.
+    let receivers = &plan.definition().receivers;
+    evidence.past.decisions.retain(|decision| {
+        let receiver = receivers.iter().find(|it| decision.is_for(&it.name));
+        receiver.map_or(Root::First, |it| plan.root_of_receiver(&it.name)) == root
+    });
 }
 
 /// Removes the evidence about Alertmanagers that do not get the alert, and about other receivers.
@@ -200,6 +251,7 @@ fn read<T: Default>(
 fn of_alert(
     sources: &Sources,
     question: &Question<'_>,
+    root: Root,
     labels: &LabelSet,
     mut past: AlertHistory,
     gaps: &[Gap],
@@ -209,8 +261,8 @@ fn of_alert(
     let (mut current, mut facts) = (None, None);
     if question.at.is_none() {
         let alert = live.alerts.iter().find(|live| live.alert.labels == *labels);
-        current =
-            alert.map(|alert| CurrentState::of(live, &sources.rules, alert, question.receiver));
+        current = alert
+            .map(|alert| CurrentState::of(live, &sources.rules, root, alert, question.receiver));
         facts = alert.and_then(|alert| alert.facts.clone());
         reconcile(live, labels, current.as_mut(), &mut past);
     }
@@ -245,7 +297,7 @@ fn of_alert(
             has_peers: sources.has_peers,
             has_failed_peers: sources.has_failed_peers,
         },
-        config: configurations(sources, labels, &configs, current.is_some()),
+        config: configurations(sources, root, labels, &configs, current.is_some()),
         alertmanagers: alertmanagers(sources, question, labels),
         confirmations: Confirmations::recorded(&past)
             .with_routes(&sources.alertmanager_plans, labels),
@@ -264,6 +316,7 @@ fn of_alert(
         past,
         receiver: None,
         to_others: Vec::new(),
+        local: None,
         others: Vec::new(),
         dropped: Vec::new(),
         unmatched: None,
@@ -322,15 +375,17 @@ fn silences(
 
 fn configurations(
     sources: &Sources,
+    root: Root,
     labels: &LabelSet,
     configs: &ConfigHistory,
     is_firing_now: bool,
 ) -> Configurations {
-    let running = Routing::of(&sources.rules, labels);
-    let periods = configs.periods.iter().map(|(since, rules)| (*since, Routing::of(rules, labels)));
+    let running = Routing::of(&sources.rules, root, labels);
+    let periods =
+        configs.periods.iter().map(|(since, rules)| (*since, Routing::of(rules, root, labels)));
     let past = if is_firing_now { None } else { configs.periods.first() };
     let receivers = running.receivers();
-    let routing = past.map_or(running, |(_, rules)| Routing::of(rules, labels));
+    let routing = past.map_or(running, |(_, rules)| Routing::of(rules, root, labels));
     let rerouted = configs.last_at.filter(|_| receivers != routing.receivers());
     Configurations {
         routing,

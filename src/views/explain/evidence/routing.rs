@@ -6,14 +6,15 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use crate::engine::{EscalationDefinition, Mode, Plan, RouteOptions};
+use crate::engine::{EscalationDefinition, Mode, Plan, Root, RouteOptions};
 use crate::history::{Rule, Rules};
 use crate::model::{Escalation, LabelSet, Matcher};
 
-/// How one configuration treats an alert.
+/// How one root of a configuration treats an alert.
 #[derive(Debug)]
 pub(crate) struct Routing {
     pub(crate) rules: Rules,
+    root: Root,
     pub(crate) mode: Mode,
     pub(crate) routes: Vec<MatchedRoute>,
 }
@@ -56,12 +57,14 @@ pub(crate) enum Mismatch {
 }
 
 impl Routing {
-    pub(super) fn of(rules: &Rules, labels: &LabelSet) -> Self {
+    /// Without a second root, local routes are in the first.
+    pub(super) fn of(rules: &Rules, root: Root, labels: &LabelSet) -> Self {
         let Some(plan) = rules.plan() else {
-            return Self { rules: rules.clone(), mode: Mode::Never, routes: Vec::new() };
+            return Self { rules: rules.clone(), root, mode: Mode::Never, routes: Vec::new() };
         };
+        let root = if plan.has_only_local_routes() { Root::First } else { root };
 
-        let routes = plan.routes.matching(labels).into_iter().filter_map(|index| {
+        let routes = plan.routes.matching_in(root, labels).into_iter().filter_map(|index| {
             let route = plan.routes.get(index)?;
             let options = Arc::clone(&route.options);
             let (mut escalations, mut excluded) = (Vec::new(), Vec::new());
@@ -85,7 +88,8 @@ impl Routing {
             })
         });
 
-        Self { rules: rules.clone(), mode: Mode::of(Some(plan)), routes: routes.collect() }
+        let mode = if root == Root::First { Mode::of(Some(plan)) } else { Mode::Always };
+        Self { rules: rules.clone(), root, mode, routes: routes.collect() }
     }
 
     /// Returns true if tocsin sends notifications. A shadow only records them.
@@ -135,23 +139,28 @@ impl Routing {
     /// `firing` are the alerts that could inhibit it.
     pub(super) fn unmatched(&self, labels: &LabelSet, firing: &[LabelSet]) -> Vec<Unmatched> {
         let Some(plan) = self.rules.plan() else { return Vec::new() };
-        let inhibitions = plan.inhibit_rules.iter().enumerate().filter_map(|(index, rule)| {
-            let why = first_mismatch(&rule.target_matchers, labels).or_else(|| {
-                why_not_inhibited(
-                    &rule.source_matchers,
-                    &rule.target_matchers,
-                    &rule.equal,
-                    labels,
-                    firing,
-                )
-            })?;
-            Some(Unmatched { is_route: false, rule: self.rules.inhibit_rule(index), why })
-        });
+        let inhibitions = plan
+            .inhibit_rules
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| plan.root_of_inhibit_rule(*index) == self.root)
+            .filter_map(|(index, rule)| {
+                let why = first_mismatch(&rule.target_matchers, labels).or_else(|| {
+                    why_not_inhibited(
+                        &rule.source_matchers,
+                        &rule.target_matchers,
+                        &rule.equal,
+                        labels,
+                        firing,
+                    )
+                })?;
+                Some(Unmatched { is_route: false, rule: self.rules.inhibit_rule(index), why })
+            });
         self.unmatched_routes(plan, labels).into_iter().chain(inhibitions).collect()
     }
 
     fn unmatched_routes(&self, plan: &Plan, labels: &LabelSet) -> Vec<Unmatched> {
-        let matching = plan.routes.matching(labels).into_iter();
+        let matching = plan.routes.matching_in(self.root, labels).into_iter();
         let taken: Vec<usize> = matching.flat_map(|index| self.rules.ancestors(index)).collect();
         let is_next_to_path = |index: usize| {
             let parent = self.rules.ancestors(index).nth(1);

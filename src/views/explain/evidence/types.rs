@@ -59,6 +59,8 @@ pub(crate) struct AlertEvidence {
     pub(crate) receiver: Option<String>,
     /// The notifications to the other receivers, which decide whether the alert escalates.
     pub(crate) to_others: Vec<NotificationRecord>,
+    /// With two roots, this evidence is about the backup, and that one about the local routes.
+    pub(crate) local: Option<Box<Self>>,
     /// The other alerts that match the question.
     pub(crate) others: Vec<Match>,
     /// The evidence about the first of `others`.

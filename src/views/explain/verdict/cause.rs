@@ -63,6 +63,12 @@ pub(super) fn causes<'a>(
     (cause.unwrap_or_else(|| unattempted(evidence)), None)
 }
 
+/// Returns what became of the alert at tocsin's own receivers, whatever the Alertmanagers did.
+pub(super) fn own<'a>(evidence: &'a AlertEvidence, failures: &[Failure<'_>]) -> Cause<'a> {
+    let delivered = delivery(evidence, Sent::Really).map(Cause::Delivered);
+    delivered.or_else(|| local(evidence, failures)).unwrap_or_else(|| unattempted(evidence))
+}
+
 /// Returns true if tocsin's reason not to notify is the Alertmanagers' reason too.
 fn speaks_for_alertmanagers(
     evidence: &AlertEvidence,

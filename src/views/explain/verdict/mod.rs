@@ -16,6 +16,12 @@ pub(super) use types::{
 
 use super::evidence::AlertEvidence;
 
+/// The verdict on the local routes beside a backup.
+pub(super) fn decide_local(evidence: &AlertEvidence) -> Verdict<'_> {
+    let verdict = decide(evidence);
+    Verdict { cause: cause::own(evidence, &verdict.failures), ..verdict }
+}
+
 pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
     let (obsolete, failures): (Vec<_>, Vec<_>) = failures::failures(evidence)
         .into_iter()

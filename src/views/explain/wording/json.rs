@@ -8,7 +8,8 @@ use super::text::{outcome_text, route_name, verdict_text};
 use super::{period, timeline, upstream_events};
 use crate::history::{NotificationRecord, Rule, Zone};
 use crate::model::{
-    Fingerprint, FiringFacts, LabelSet, Timestamp, format_duration, quote, truncate_for_display,
+    Fingerprint, FiringFacts, LabelSet, PageOutcome, Timestamp, format_duration, quote,
+    truncate_for_display,
 };
 use crate::views::explain::evidence::{
     AlertEvidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
@@ -17,7 +18,9 @@ use crate::views::explain::response::{
     self, AlertmanagerRoute, DecidingRule, Explanation, Match, Position, Route, Summary,
     UnmatchedRule,
 };
-use crate::views::explain::verdict::{Cause, Caveat, Impact, RuleKind, Verdict, decide};
+use crate::views::explain::verdict::{
+    Cause, Caveat, Impact, RuleKind, Verdict, decide, decide_local,
+};
 
 /// How many other matching alerts are listed.
 const MAX_MATCHES: usize = 100;
@@ -40,7 +43,7 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Explanation {
     let steps = distinct(routing.routes.iter().flat_map(|route| &route.path));
     let integration = |one| upstream_events::integration_state(one, evidence.facts.as_deref());
 
-    Explanation {
+    let mut explanation = Explanation {
         alert: response::Alert {
             fingerprint: Fingerprint::of(evidence.labels()).to_string(),
             state: state(evidence).to_owned(),
@@ -64,7 +67,31 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Explanation {
         alertmanager_routes: alertmanager_routes(evidence),
         unmatched: (evidence.unmatched.as_ref())
             .map(|all| all.iter().map(|rule| unmatched(rule, evidence.labels())).collect()),
+    };
+    if let Some(local) = &evidence.local {
+        add_local_routes(&mut explanation, render(local, zone));
     }
+    explanation
+}
+
+/// Adds the routes, events and next steps of the second root.
+fn add_local_routes(all: &mut Explanation, mut local: Explanation) {
+    all.receivers = distinct(std::mem::take(&mut all.receivers).into_iter().chain(local.receivers));
+    all.routes.splice(..0, local.routes);
+    all.verdict.pages = all.verdict.pages.max(all.verdict.summary.notified.into());
+    all.verdict.failures.extend(local.verdict.failures);
+    all.verdict.warnings.extend(local.verdict.warnings);
+
+    local.next.retain(|step| !all.next.contains(step));
+    all.next.extend(local.next);
+    all.next.sort_by(|one, other| one.at.cmp(&other.at));
+
+    let is_same = |one: &response::Event, other: &response::Event| {
+        (&one.at, &one.text) == (&other.at, &other.text)
+    };
+    local.events.retain(|event| !all.events.iter().any(|other| is_same(event, other)));
+    all.events.extend(local.events);
+    all.events.sort_by(|one, other| one.at.cmp(&other.at));
 }
 
 fn step_names(path: &[String]) -> Vec<String> {
@@ -104,7 +131,23 @@ fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Summ
         },
         None => verdict_text(verdict.kind(), Some(verdict), &sentences.parts()),
     };
-    Summary { notified: verdict.is_notified(), known: verdict.doubt.is_none(), ..text }
+    let mut summary =
+        Summary { notified: verdict.is_notified(), known: verdict.doubt.is_none(), ..text };
+
+    if let Some(evidence) = evidence.local.as_deref().filter(|_| !summary.resolve_only) {
+        let verdict = &decide_local(evidence);
+        let sentences = Sentences { evidence, verdict, zone };
+        let mut text = format!("Local routes: {}", sentences.cause(&verdict.cause));
+        if matches!(verdict.cause, Cause::Delivered(_)) {
+            text = format!("{text} {}", sentences.failures()).trim_end().to_owned();
+            // A local notification does not make up for a page.
+            summary.notified |=
+                summary.outcome.as_ref().is_none_or(|it| it.outcome == PageOutcome::NoPageDue);
+        }
+        summary.text = format!("{} {text}", summary.text);
+        summary.details.push(text);
+    }
+    summary
 }
 
 fn whole_verdict(

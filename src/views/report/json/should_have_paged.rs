@@ -33,8 +33,8 @@ impl<'a> RowKey<'a> {
         let is_undue = paged.outcome == PageOutcome::NoPageDue;
         let is_missed = matches!(paged.got, Got::NoOne | Got::Local | Got::Backup) && !is_undue;
         let (mut outcome, receivers) = (paged.firing.facts.judge().worded(), paged.receivers());
-        if paged.got == Got::Local {
-            let names = Vec::from_iter(receivers.iter().copied()).join(", ");
+        if matches!(paged.got, Got::Local | Got::Backup) && !paged.firing.local.is_empty() {
+            let names = Vec::from_iter(paged.firing.local.iter().map(|it| it.as_str())).join(", ");
             outcome.reason = format!("{} A local route notified {names}.", outcome.reason);
         }
         Self {

@@ -13,6 +13,7 @@ use crate::engine::persist::legacy::v3;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
+use crate::engine::routing::root::Root;
 use crate::engine::routing::route::{RouteOptions, group_key};
 use crate::engine::store::ends::Audience;
 use crate::model::{
@@ -116,7 +117,7 @@ pub(super) fn restore(
     alerts.sort_unstable_by_key(|(_, stored)| stored.id);
     for (slot, stored) in alerts {
         let change = (!grouped.contains(&stored.id)).then_some(Change::Firing);
-        engine.delivery.put(now, slot, stored.id, &stored.alert, change);
+        engine.delivery.put(now, Root::First, slot, stored.id, &stored.alert, change);
     }
 
     // Finds the orphaned members and fills the inhibitor.

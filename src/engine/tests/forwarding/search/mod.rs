@@ -9,6 +9,7 @@
 //! | What do the pagers receive? | `run` |
 //! | What is a harm? | `checker` |
 //! | Which harms are no fault of tocsin's? | `exemptions` |
+//! | Do local routes and a backup disturb each other? | `two_roots` |
 //!
 //! Times are seconds since the start of a run.
 
@@ -23,6 +24,7 @@ pub(super) mod senders;
 pub(super) mod setup;
 mod tally;
 mod tampering;
+mod two_roots;
 
 use std::sync::Mutex;
 

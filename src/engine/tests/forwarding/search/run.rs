@@ -33,6 +33,8 @@ pub(crate) struct Played {
     pub(super) switch: Vec<Message>,
     /// What the local receiver or the backup got.
     pub(super) own: Vec<Message>,
+    /// Those of them that the backup got.
+    pub(super) backup: Vec<Message>,
     /// Each summary of `PagesMissed`, with its time.
     pub(super) missed: Vec<(u64, String)>,
     /// The firings that tocsin has accepted, by their source's name and their index.
@@ -276,6 +278,8 @@ impl<'a> Run<'a> {
     fn collect_own(&mut self) {
         let sidecar: &mut Sim = &mut self.world.sidecar;
         let offset = sidecar.clock_offset;
+        let pages = sidecar.sent.iter().filter(|it| it.notification.backup);
+        self.played.backup.extend(pages.filter_map(|it| message(it, None, offset)));
         self.played.own.extend(sidecar.sent.drain(..).filter_map(|it| message(&it, None, offset)));
 
         for Sent { at, notification, .. } in sidecar.pages_missed.drain(..) {

@@ -34,6 +34,7 @@ pub(crate) enum Own {
     NoOne,
     LocalRoutes,
     Backup,
+    Both,
 }
 
 pub(super) const RECIPES: [(Recipe, Own); 10] = [
@@ -174,15 +175,16 @@ impl Setup {
     }
 
     fn configure_tocsin(&self, world: &mut World) {
-        match self.own {
-            Own::NoOne => {}
-            Own::LocalRoutes => world.local_routes = Some(self.routes(false)),
-            Own::Backup => {
-                (world.has_backup, world.flags.confirm) = (true, true);
-                world.flags.pagers = Some("team/webhook".parse().unwrap());
-                world.backup = plan(vec![root(&["alertname"])]);
-                world.backup.routes[0].group_interval = Some(secs(MINUTE));
-            }
+        if matches!(self.own, Own::LocalRoutes | Own::Both) {
+            world.local_routes = Some(self.routes(false));
+        }
+        if matches!(self.own, Own::Backup | Own::Both) {
+            (world.has_backup, world.flags.confirm) = (true, true);
+            world.flags.pagers = Some("team/webhook".parse().unwrap());
+            world.backup = plan(vec![root(&["alertname"])]);
+            world.backup.routes[0].group_interval = Some(secs(MINUTE));
+            world.backup.routes[0].receiver = Some("sms".into());
+            world.backup.receivers[0].name = "sms".into();
         }
 
         if self.recipe == Recipe::Pair {

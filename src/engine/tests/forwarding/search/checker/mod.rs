@@ -72,6 +72,7 @@ pub(crate) fn check<'a>(script: &'a Script, observed: &'a Observed) -> Vec<Findi
         Own::NoOne => None,
         Own::LocalRoutes => Some(Receiver::Local),
         Own::Backup => Some(Receiver::Backup),
+        Own::Both => unreachable!("`two_roots` compares it with each root alone"),
     };
 
     let mut findings = Vec::new();
