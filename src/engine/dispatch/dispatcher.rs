@@ -120,13 +120,14 @@ impl Dispatcher {
     /// a resend about 15% cheaper with a single route, and more with many.
     pub(super) fn only_group(
         &self,
+        plan: &Plan,
         root: Root,
         store_slot: AlertSlot,
         id: AlertId,
     ) -> Option<GroupSlot> {
-        // Either slot may have been reused since.
+        // Either slot may have been reused since, even by the alert's group in the other root.
         let slot = *self.only_groups[root as usize].get(store_slot as usize)?;
-        let group = self.group(slot)?;
+        let group = self.group(slot).filter(|group| plan.root_of(group.role()) == root)?;
         (group.admitted && !group.member(id)?.orphaned).then_some(slot)
     }
 

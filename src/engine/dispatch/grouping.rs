@@ -38,7 +38,7 @@ impl LocalDelivery {
         self.counts.inhibitor_writes += 1;
         self.counts.dispatcher_writes += 1;
 
-        if let Some(slot) = self.dispatcher.only_group(root, store_slot, id) {
+        if let Some(slot) = self.dispatcher.only_group(&plan, root, store_slot, id) {
             self.insert(slot, now, id, alert, change);
             if change == Some(Change::Firing) {
                 self.report_wait(slot, id, now);

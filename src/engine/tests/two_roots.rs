@@ -32,7 +32,7 @@ fn with_failing_pager(has_backup: bool) -> World {
 
 /// The notifications since the last call, such as `chat a` and `team -a`.
 fn notified(sim: &mut Sim) -> Vec<String> {
-    let sent = sim.sent.drain(..);
+    let sent = sim.sent.drain(..).inspect(|it| println!("{it:?}"));
     let mut all =
         Vec::from_iter(sent.map(|it| {
             format!("{} {}", it.notification.integration.receiver, it.names().join(" "))

@@ -46,7 +46,7 @@ pub(crate) struct MissedPages {
     pub(super) is_unrecorded: bool,
     /// Without a backup: each pager's last miss whose outcome is final. The check stores its own copy.
     #[serde(skip)]
-    pub(super) unreported: BTreeMap<IntegrationId, Unreported>,
+    pub(in crate::engine) unreported: BTreeMap<IntegrationId, Unreported>,
 }
 
 /// An ended firing that a pager has missed, on a tocsin without a backup.

@@ -28,7 +28,8 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("alerts".to_owned(), alerts()),
         ("compressed".to_owned(), compressed()),
         ("extended".to_owned(), extended()),
-        ("paths".to_owned(), with_paths()),
+        ("paths".to_owned(), with_paths(&[(Reach::Everyone, true), (Reach::Routes, false), (Reach::Everyone, false)])),
+        ("paths/second-root".to_owned(), with_paths(&[(Reach::SecondRoot, false)])),
         (
             "joined".to_owned(),
             record::joined(vec![destinations.clone(), rejected.clone()]).unwrap(),
@@ -137,11 +138,9 @@ fn extended() -> Vec<u8> {
     record.finish(&mut Compressor::default()).unwrap()
 }
 
-fn with_paths() -> Vec<u8> {
+fn with_paths(paths: &[(Reach, bool)]) -> Vec<u8> {
     let mut record = AlertsRecord::new(at(10), None);
-    let reaches =
-        variants!(Reach: Routes, SecondRoot, Everyone).into_iter().map(|(_, it)| (it, false));
-    for (reach, is_only_path) in std::iter::once((Reach::Everyone, true)).chain(reaches) {
+    for &(reach, is_only_path) in paths {
         record.set_grace(Grace { reach, ..Grace::NONE }, is_only_path);
         record.push(AlertId(1), &alert("DiskFull"), Some(&alert("DiskFull")));
     }
