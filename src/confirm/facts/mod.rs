@@ -36,10 +36,10 @@ use self::read::PagerRead;
 use super::clock::RoundClock;
 use super::entry::Entry;
 use crate::engine::Paging;
-use crate::engine::backup::pagers::paging::PagingEntry;
 use crate::engine::backup::forwarded::LabeledFiring;
 use crate::engine::backup::need::overdue::EntryHash;
 use crate::engine::backup::outcome::open::{FactChanges, FiringKey, OpenFiring};
+use crate::engine::backup::pagers::paging::PagingEntry;
 use crate::model::{
     AtBackup, Fingerprint, FiringFacts, FiringPhase, LabelSet, PageEvidence, PageRoute, PageStage,
     PagerFacts, Timestamp, UpstreamMute,

@@ -183,7 +183,11 @@ fn define(
     name: impl Fn() -> Arc<str>,
 ) -> PlanDefinition {
     if let Some(local) = &config.second_root {
-        let flags = engine::Options { local_name: Some(name()), ..options.backup(name()) };
+        let flags = engine::Options {
+            local_name: Some(name()),
+            hides_copies: !options.copy_silences,
+            ..options.backup(name())
+        };
         let mut definition = PlanDefinition::from_config(file, flags);
         definition.add_root(PlanDefinition::from_config(local, engine::Options::default()));
         return definition;

@@ -184,6 +184,9 @@ pub struct Options {
     /// `--alerts.dead-mans-switch`; likewise.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dead_mans_switches: Vec<String>,
+    /// `--silences.copy=false` with two roots: the Alertmanagers' silences mute only the backup.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hides_copies: bool,
     /// `--delivery.local=shadow`: decide everything, but send nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
@@ -219,6 +222,7 @@ impl Default for Options {
             pagers: None,
             must_page: Vec::new(),
             dead_mans_switches: Vec::new(),
+            hides_copies: false,
             shadow: false,
             peer_timeout: Duration::from_secs(15),
             max_requests: usize::MAX,

@@ -17,7 +17,8 @@ fn flags_in(text: &str) -> String {
 /// What the installation and the backup's recipe append to the service's flags.
 fn service_recipe() -> String {
     let pages = ["docs/setup.md#2-connect-a-switch", "docs/backup/README.md"];
-    let texts = pages.into_iter().flat_map(|page| Page::section(page).blocks).map(|block| block.text);
+    let texts =
+        pages.into_iter().flat_map(|page| Page::section(page).blocks).map(|block| block.text);
     texts.filter(|text| text.starts_with("# /etc/default/tocsin")).collect()
 }
 

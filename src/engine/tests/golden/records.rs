@@ -28,7 +28,14 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("alerts".to_owned(), alerts()),
         ("compressed".to_owned(), compressed()),
         ("extended".to_owned(), extended()),
-        ("paths".to_owned(), with_paths(&[(Reach::Everyone, true), (Reach::Routes, false), (Reach::Everyone, false)])),
+        (
+            "paths".to_owned(),
+            with_paths(&[
+                (Reach::Everyone, true),
+                (Reach::Routes, false),
+                (Reach::Everyone, false),
+            ]),
+        ),
         ("paths/second-root".to_owned(), with_paths(&[(Reach::SecondRoot, false)])),
         (
             "joined".to_owned(),

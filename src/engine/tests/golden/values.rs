@@ -245,6 +245,7 @@ pub(super) fn plan() -> Plan {
             pagers: None,
             must_page: Vec::new(),
             dead_mans_switches: Vec::new(),
+            hides_copies: false,
             shadow: true,
             peer_timeout: secs(15),
             max_requests: 512,
