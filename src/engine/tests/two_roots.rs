@@ -32,7 +32,7 @@ fn with_failing_pager(has_backup: bool) -> World {
 
 /// The notifications since the last call, such as `chat a` and `team -a`.
 fn notified(sim: &mut Sim) -> Vec<String> {
-    let sent = sim.sent.drain(..).inspect(|it| println!("{it:?}"));
+    let sent = sim.sent.drain(..);
     let mut all =
         Vec::from_iter(sent.map(|it| {
             format!("{} {}", it.notification.integration.receiver, it.names().join(" "))
@@ -123,26 +123,27 @@ fn adding_and_removing_a_root_repeats_nothing_and_closes_each_incident() {
             world.has_backup = has_both || keeps_backup;
             world.local_routes = (has_both || !keeps_backup).then(local_routes);
         };
-        let mut world = World::with(&upstream(), 1, |world| set_roots(world, false));
-        world.kill_alertmanagers();
+        let mut world = with_failing_pager(keeps_backup);
+        set_roots(&mut world, false);
+        world.start();
         world.fire("a");
         world.fire("b");
-        world.run(5);
+        world.run(10);
         assert_eq!(notified(&mut world.sidecar), [format!("{kept} a"), format!("{kept} b")]);
 
         set_roots(&mut world, true);
         world.restart_sidecar(5);
-        world.run(15);
+        world.run(20);
         assert_eq!(notified(&mut world.sidecar), [format!("{added} a"), format!("{added} b")]);
         world.resolve("a");
-        world.run(25);
+        world.run(30);
         assert_eq!(notified(&mut world.sidecar), ["chat -a", "team -a"]);
 
         set_roots(&mut world, false);
         world.restart_sidecar(5);
-        world.run(35);
+        world.run(40);
         world.resolve("b");
-        world.run(45);
+        world.run(50);
         assert_eq!(notified(&mut world.sidecar), [format!("{kept} -b")]);
     }
 }
