@@ -274,6 +274,7 @@ async fn sender_findings(
             let own = rule_engine::findings(daemon, options, polled, address, now).into_iter();
             let needs_no_page = polled.silent.is_some() && is_reported == Some(true) && !is_backup;
             findings.extend(own.map(|it| if needs_no_page { it.keeping_heartbeat() } else { it }));
+            findings.extend(senders.besides(polled.name(), now));
         }
         None => findings.extend(senders.findings(address, now)),
     }

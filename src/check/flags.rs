@@ -8,10 +8,10 @@ use crate::model::{MatcherMistake, Matchers, SilenceMatcher};
 
 const QUOTES: [char; 2] = ['\'', '"'];
 
-/// Returns true if a flag shows that the user wants a backup. `--prometheus.url` does not, because
-/// a forwarder needs it too.
+/// Returns true if a flag shows that the user wants a backup. `--prometheus.url` and
+/// `--delivery.pagers` do not, because a forwarder uses them too.
 pub(super) fn expect_protection(options: &Options) -> bool {
-    options.pagers.is_some() || !options.must_page.is_empty()
+    !options.must_page.is_empty()
 }
 
 /// Each mistake, with its flag and the fix.

@@ -1,4 +1,4 @@
-//! The Senders link, without `--prometheus.url`: whether anything pushes to tocsin.
+//! The senders that tocsin does not poll: whether anything pushes to it.
 
 pub(super) mod jobs;
 
@@ -58,14 +58,23 @@ impl Senders {
         if self.pushes.iter().all(|push| push.sender.is_empty()) {
             return vec![self.without_names(address, now)];
         }
+        Self::lines(&Vec::from_iter(&self.pushes), now)
+    }
 
-        let line = |push: &Push| {
+    /// A line for each named sender other than the `polled` one, which has its own findings.
+    pub(super) fn besides(&self, polled: &str, now: Timestamp) -> Vec<Finding> {
+        let others = self.pushes.iter().filter(|it| !it.sender.is_empty() && *it.sender != *polled);
+        Self::lines(&Vec::from_iter(others), now)
+    }
+
+    fn lines(pushes: &[&Push], now: Timestamp) -> Vec<Finding> {
+        let line = |push: &&Push| {
             let name =
                 if push.sender.is_empty() { "a sender without a link" } else { &push.sender };
             Finding::ok(format!("{name} last pushed {}", ago(now, push.at)))
         };
-        let mut findings = Vec::from_iter(self.pushes.iter().take(MAX_LISTED).map(line));
-        if let more @ 1.. = self.pushes.len().saturating_sub(MAX_LISTED) {
+        let mut findings = Vec::from_iter(pushes.iter().take(MAX_LISTED).map(line));
+        if let more @ 1.. = pushes.len().saturating_sub(MAX_LISTED) {
             findings.push(Finding::ok(format!("{} pushed earlier", count(more, "more sender"))));
         }
         findings

@@ -5,6 +5,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
+use super::facts::backup_of;
 use super::verdict::{Finding, count};
 use super::{common, flags};
 use crate::config::{ClientAuth, Config, FileRole, PrometheusConfig, WebConfig, glob};
@@ -34,6 +35,10 @@ pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> 
         let message = "the last reload failed, so tocsin would not start with the present files";
         let errors = error.to_string().replace('\n', "; ");
         findings.push(Finding::warning(message, &format!("Correct this error: {errors}")));
+    }
+    if !options.fallback_on.is_empty() && backup_of(&daemon.prepared.borrow()).is_none() {
+        let fix = "Pass a fallback.yml with a backup in --config.file, or remove the flag.";
+        findings.push(Finding::warning("--delivery.fallback-on has no backup to page", fix));
     }
     for problem in daemon.broken_escalations() {
         findings.push(Finding::warning(problem, "Correct the escalation rule."));

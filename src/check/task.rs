@@ -101,7 +101,7 @@ impl CheckTask {
              --delivery.pagers or --delivery.must-page.",
             &["expected"],
         )?;
-        let is_expected = options.prometheus_url.is_some() || flags::expect_protection(options);
+        let is_expected = is_expected_to_pass(options);
         let (sender, requests) = mpsc::channel(MAX_WAITING);
         let handle = CheckHandle {
             requests: sender,
@@ -176,9 +176,8 @@ impl CheckTask {
             };
             checker = returned;
 
-            // The shipped rule expects a 1 with this flag, which a forwarder has too.
-            let passes_polling = self.options.prometheus_url.is_some() && verdict.passes();
-            self.handle.gauge.set((verdict.protected || passes_polling).into());
+            let passes = is_expected_to_pass(&self.options) && verdict.passes();
+            self.handle.gauge.set((verdict.protected || passes).into());
             for (risk, reason) in Risk::ALL {
                 self.handle.risks.with_label_values(&[reason]).set(verdict.has_risk(risk).into());
             }
@@ -268,6 +267,13 @@ impl RunningCheck {
         self.stopping.cancel();
         drop(self.task.await);
     }
+}
+
+/// With these flags, the shipped rule expects a 1 from `tocsin_protected`, also on a forwarder.
+fn is_expected_to_pass(options: &Options) -> bool {
+    options.prometheus_url.is_some()
+        || options.pagers.is_some()
+        || flags::expect_protection(options)
 }
 
 fn log_changes(previous: Option<&Verdict>, verdict: &Verdict) {

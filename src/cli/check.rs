@@ -256,7 +256,7 @@ fn headlines(verdict: &Verdict, is_forwarding_only: bool) -> Vec<String> {
     }
 
     let mut brief = verdict.clone();
-    if verdict.forwarding.is_some() {
+    if verdict.only_forwards() {
         brief.forwarding = Some(forwarding);
     } else if let Some(outage) = outage {
         brief.summary.clone_from(outage);

@@ -13,7 +13,9 @@ use super::connection::Connection;
 use super::selector::selector;
 use super::terminal::Screen;
 use super::time::{format_local, parse_time, zone};
-use crate::model::{LabelMap, WordedOutcome, printable, printable_line, truncate_for_display};
+use crate::model::{
+    LabelMap, PageOutcome, WordedOutcome, printable, printable_line, truncate_for_display,
+};
 use crate::views::explain::is_internal_label;
 use crate::views::explain::response::{Explanation, NoAlert, Position, Summary};
 
@@ -23,8 +25,8 @@ const MAX_FIRINGS: usize = 10;
 
 /// Explain whether an alert was notified, and why.
 ///
-/// Exit codes: 0 notified; 1 not notified; 2 error; 3 unknown, for example because the
-/// Alertmanagers decide. Chat counts as notified, so MISSED can exit 0, 1 or 3.
+/// Exit codes: 0 notified; 1 not notified, or MISSED even if a chat was notified; 2 error;
+/// 3 unknown, for example because the Alertmanagers decide.
 #[derive(Debug, Args)]
 pub(super) struct Explain {
     #[command(flatten)]
@@ -75,6 +77,13 @@ impl Explain {
 
 const fn exit_code(verdict: &Summary) -> u8 {
     match (verdict.notified, verdict.known) {
+        _ if matches!(
+            verdict.outcome,
+            Some(WordedOutcome { outcome: PageOutcome::Missed, .. })
+        ) =>
+        {
+            1
+        }
         (true, _) => 0,
         (false, true) => 1,
         (false, false) => 3,

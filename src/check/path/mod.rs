@@ -19,7 +19,7 @@ use super::verdict::{LinkId, LinkStatus, PagingPath, Part, PartFinding, PartId, 
 pub(super) fn with_views(verdict: Verdict, facts: &Facts) -> Verdict {
     let shown = Shown::new(&verdict, facts);
     let path = PagingPath::new(&shown, &verdict, facts);
-    let printed = Printed::new(shown, &path, facts);
+    let printed = Printed::new(shown, &verdict, &path, facts);
     Verdict { path: Some(path), printed, ..verdict }
 }
 

@@ -3,12 +3,12 @@
 use super::shown::Shown;
 use crate::check::facts::Facts;
 use crate::check::verdict::{
-    Finding, Link, LinkStatus, PagingPath, PartId, Printed, Subject, list,
+    Finding, Link, LinkId, LinkStatus, PagingPath, PartId, Printed, Subject, Verdict, list,
 };
 use crate::model::ui_url;
 
 impl Printed {
-    pub(super) fn new(shown: Shown, path: &PagingPath, facts: &Facts) -> Self {
+    pub(super) fn new(shown: Shown, verdict: &Verdict, path: &PagingPath, facts: &Facts) -> Self {
         let Shown { mut links, notes } = shown;
         for link in &mut links {
             link.findings = merge_replicas(std::mem::take(&mut link.findings));
@@ -16,12 +16,23 @@ impl Printed {
                 link.status = LinkStatus::Unknown;
             }
             follow_part(link, path);
+            if link.status == LinkStatus::Failed && !may_have_cross(link, verdict) {
+                link.status = LinkStatus::Warning;
+            }
         }
 
         let mut findings = links.iter().flat_map(|link| &link.findings);
         let states_lapse = findings.any(|finding| matches!(finding.subject, Subject::Lapse));
         Self { links, notes, outage: outage(path, facts), states_lapse }
     }
+}
+
+/// A cross marks a cause of a failed check, or a failing pager.
+fn may_have_cross(link: &Link, verdict: &Verdict) -> bool {
+    let fails_forwarder =
+        link.id == LinkId::RuleEngine || link.forwarding_status() == Some(LinkStatus::Failed);
+    link.id == LinkId::Pagers
+        || (!verdict.passes() && (fails_forwarder || !verdict.only_forwards()))
 }
 
 /// Alertmanagers that fail in the same way share one finding.

@@ -145,25 +145,16 @@ impl Verdict {
         }
     }
 
-    /// The first lines of `tocsin check`.
+    /// The verdict of `tocsin check`, and then a lapse that has not failed it.
     #[must_use]
     pub fn headlines(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        if self.only_forwards() {
-            let lost = self.lost_pages().next().map(|it| format!("FAILED  {}", it.message));
-            if lost.is_some() && self.is_forwarding() {
-                // "Forwarding works" would be a second verdict.
-                return Vec::from_iter(lost);
-            }
-            lines.extend(lost.or_else(|| self.lapse.clone()));
-        } else if self.protected && self.lapse.is_some() {
-            // The summary is a failure, which would seem to contradict the verdict beside it.
-            lines.extend(["PROTECTED".to_owned(), format!("! {}", self.summary)]);
-        } else {
-            lines.push(self.headline());
-        }
-        lines.extend(self.forwarding.clone());
-        lines
+        let verdict = match self.lost_pages().next() {
+            _ if self.protected && self.lapse.is_some() => "PROTECTED".to_owned(),
+            _ if !self.only_forwards() => return vec![self.headline()],
+            Some(lost) if self.is_forwarding() => return vec![format!("FAILED  {}", lost.message)],
+            _ => self.forwarding.clone().unwrap_or_default(),
+        };
+        std::iter::once(verdict).chain(self.lapse.iter().map(|it| format!("! {it}"))).collect()
     }
 
     /// The links that a person should read.

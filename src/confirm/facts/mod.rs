@@ -39,7 +39,6 @@ use crate::engine::Paging;
 use crate::engine::backup::forwarded::LabeledFiring;
 use crate::engine::backup::need::overdue::EntryHash;
 use crate::engine::backup::outcome::open::{FactChanges, FiringKey, OpenFiring};
-use crate::engine::backup::pagers::paging::PagingEntry;
 use crate::model::{
     AtBackup, Fingerprint, FiringFacts, FiringPhase, LabelSet, PageEvidence, PageRoute, PageStage,
     PagerFacts, Timestamp, UpstreamMute,
@@ -96,9 +95,9 @@ impl FactReader {
             let mut earlier = None;
             let mut may_close = true;
             for (index, labeled) in of_alert.iter().enumerate() {
-                let LabeledFiring { key, firing: old, labels, may_be_late } = labeled;
+                let LabeledFiring { key, firing: old, may_be_late, .. } = labeled;
                 let refired_at = of_alert.get(index + 1).map(|next| next.firing.span.began_at);
-                let facts = round.facts(*key, old, labels, earlier.as_ref(), refired_at);
+                let facts = round.facts(labeled, earlier.as_ref(), refired_at);
 
                 // An alert's firings close in order, or an earlier one would be taken for the
                 // latest.
@@ -155,12 +154,11 @@ impl FactRound<'_> {
     /// `refired_at` is when its next one began.
     fn facts(
         &mut self,
-        key: FiringKey,
-        firing: &OpenFiring,
-        labels: &LabelSet,
+        labeled: &LabeledFiring,
         earlier: Option<&FiringFacts>,
         refired_at: Option<Timestamp>,
     ) -> FiringFacts {
+        let LabeledFiring { key, firing, labels, .. } = labeled;
         let mut facts = FiringFacts::clone(&firing.facts);
         let needs_routing = facts.route == PageRoute::Pending
             || (facts.phase == FiringPhase::Firing && self.may_have_moved);
@@ -173,7 +171,8 @@ impl FactRound<'_> {
         for page in facts.pagers.iter_mut().filter(|page| page.stage != PageStage::Rerouted) {
             let read = PagerRead::new(&candidates, key.alert(), firing, refired_at, page);
             let Some(mut read) = read else { continue };
-            read.streak_start = self.streaks.get(&key).copied();
+            read.streak_start = self.streaks.get(key).copied();
+            read.may_be_late = labeled.may_be_late;
             if firing.span.accepted_at.is_some() && page.evidence != PageEvidence::Logged {
                 read.apply_time_intervals(self.paging, labels);
             }
@@ -181,6 +180,9 @@ impl FactRound<'_> {
             is_read &= !update::needs_another_read(&read, &new);
             self.awaits_retry |= requests::awaits_retry(&read, &new);
             *page = new;
+            if self.is_silenced_unseen(labeled, page) {
+                page.stage = PageStage::Muted(UpstreamMute::UNNAMED_SILENCE);
+            }
 
             // Alertmanager names an inhibiting alert by its fingerprint, which tells a reader nothing.
             if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &mut page.stage {
@@ -195,6 +197,18 @@ impl FactRound<'_> {
             facts.phase = FiringPhase::Read;
         }
         facts
+    }
+
+    /// Returns true if each entry that has this pager was spared the late firing for a silence. No
+    /// Alertmanager has had the firing there, so no read would show that mute.
+    fn is_silenced_unseen(&self, labeled: &LabeledFiring, page: &PagerFacts) -> bool {
+        !labeled.silenced_at.is_empty()
+            && self.paging.responsible(&labeled.labels).iter().all(|(entry, _)| {
+                let lacks_pager = page.pager.integration().is_some_and(|id| {
+                    entry.is_understood() && !entry.plans().iter().any(|it| it.has_integration(id))
+                });
+                lacks_pager || labeled.silenced_at.contains(&entry.rules.set)
+            })
     }
 }
 

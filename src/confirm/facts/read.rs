@@ -40,6 +40,8 @@ pub(super) struct PagerRead<'a> {
     pub(super) time_mute: TimeMute,
     /// When the short alerts began that the firing continues. See `streaks`.
     pub(super) streak_start: Option<Timestamp>,
+    /// Whether late delivery can still page for it.
+    pub(super) may_be_late: bool,
 }
 
 /// Whether a time interval mutes the alert's routes to the pager, by tocsin's copy of
@@ -99,6 +101,7 @@ impl<'a> PagerRead<'a> {
             last_seen: None,
             time_mute: TimeMute::None,
             streak_start: None,
+            may_be_late: false,
         };
         let Some(latest) = entry.entry.alerts.get(&id) else { return read };
 

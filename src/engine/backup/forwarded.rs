@@ -55,6 +55,8 @@ pub(crate) struct LabeledFiring {
     pub(crate) labels: LabelSet,
     /// Whether late delivery can still page for it.
     pub(crate) may_be_late: bool,
+    /// The entries that were not sent it late, because of a silence.
+    pub(crate) silenced_at: Vec<[u8; 16]>,
 }
 
 #[derive(Debug)]
@@ -143,7 +145,14 @@ impl Engine {
             {
                 let labels = stored.alert.labels.clone();
                 let may_be_late = self.ledger.may_owe(self.polled_at, slot, stored);
-                all.push(LabeledFiring { key: *key, firing: firing.clone(), labels, may_be_late });
+                let silenced_at = open.silenced_at.get(key).cloned().unwrap_or_default();
+                all.push(LabeledFiring {
+                    key: *key,
+                    firing: firing.clone(),
+                    labels,
+                    may_be_late,
+                    silenced_at,
+                });
             }
         }
         all

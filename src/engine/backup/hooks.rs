@@ -82,7 +82,7 @@ impl Engine {
 
         self.track_accepted(now, to, accepted);
         self.note_accepted(now, recorded);
-        self.note_silenced(now, recorded);
+        self.note_silenced(to, recorded);
     }
 
     /// tocsin leaves it to Prometheus to resend these alerts to a restarted Alertmanager. They

@@ -215,7 +215,7 @@ impl Plan {
         self.backup.as_ref().is_some_and(|policy| policy.is_trigger(labels))
     }
 
-    pub(in crate::engine) fn has_integration(&self, integration: &IntegrationId) -> bool {
+    pub(crate) fn has_integration(&self, integration: &IntegrationId) -> bool {
         self.receiver(&integration.receiver)
             .is_some_and(|receiver| receiver.bit_of(integration).is_some())
     }

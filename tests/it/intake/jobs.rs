@@ -61,12 +61,12 @@ async fn the_check_names_the_jobs_that_are_overdue_or_have_matched_nothing() {
 }
 
 #[tokio::test]
-async fn a_missing_alert_marks_senders_as_failed_and_gets_no_advice_about_cron() {
+async fn a_missing_alert_marks_senders_and_gets_no_advice_about_cron() {
     let alertmanager = Sink::start().await;
     let entry = "expected_alerts: [{name: eu, matchers: [alertname=Watchdog], within: 1s}]";
     let tocsin = forwarder(&alertmanager, &[]).file("jobs.yml", entry).start().await;
 
-    let parts = ["✗ Senders", "overdue: eu; not arrived yet: eu", "sender runs"];
+    let parts = ["! Senders", "overdue: eu; not arrived yet: eu", "sender runs"];
     let text = wait_for_check(&tocsin, 0, &parts).await;
     assert!(!text.contains("cron") && !text.contains(" job"), "{text}");
     let output = tocsin.command(&["check", "--forwarding"]).await;

@@ -25,8 +25,8 @@ use crate::engine::report::RecordedFacts;
 use crate::engine::store::alerts::Origin;
 use crate::engine::store::ends::Audience;
 use crate::model::{
-    Alert, AlertId, AtBackup, Change, ChangeOutcome, FiringFacts, FiringPhase, LostEvidence,
-    PageStage, PagerFacts, Suppression, Timestamp, UpstreamMute, hash_labels,
+    Alert, AlertId, AtBackup, Change, ChangeOutcome, Destination, FiringFacts, FiringPhase,
+    LostEvidence, PageStage, PagerFacts, Suppression, Timestamp, hash_labels,
 };
 
 /// Beyond this, a flapping alert's oldest firing is closed early.
@@ -85,6 +85,7 @@ impl Engine {
         let (span, mut facts) = match resumed {
             Some((old_key, old)) => {
                 self.backup.missed.candidates.remove(&old_key);
+                open.silenced_at.remove(&old_key);
                 (Span { ended_at: None, ..old.span }, FiringFacts::clone(&old.facts))
             }
             None => {
@@ -158,23 +159,19 @@ impl Engine {
         }
     }
 
-    /// Notes the ended firings that were not delivered late because of a silence. No Alertmanager has
-    /// had them, so no read would show that mute.
+    /// Notes the ended firings that an Alertmanager was not sent late, because of a silence.
     pub(in crate::engine::backup) fn note_silenced(
         &mut self,
-        now: Timestamp,
+        to: &Destination,
         recorded: &[RecordedOutcome],
     ) {
+        let Some(open) = &mut self.backup.outcomes else { return };
         let silenced = (Change::Firing, ChangeOutcome::Suppressed(Suppression::Silence));
         for one in recorded.iter().filter(|it| (it.change, it.outcome) == silenced) {
-            let Some(open) = &self.backup.outcomes else { return };
-            let Some((&key, firing)) = open.of(one.id).next_back() else { continue };
-
-            let mut facts = FiringFacts::clone(&firing.facts);
-            for page in &mut facts.pagers {
-                page.stage = PageStage::Muted(UpstreamMute::UNNAMED_SILENCE);
+            let latest = open.of(one.id).next_back().map(|(key, _)| *key);
+            if let Some(key) = latest {
+                open.silenced_at.entry(key).or_default().push(to.set);
             }
-            self.set_facts(now, key, facts);
         }
     }
 
@@ -196,8 +193,7 @@ impl Engine {
     }
 
     /// Combines what a round has `read` with what the engine knows better. The firing may have ended
-    /// or resumed during the round, or been skipped for a silence, and its state at the backup may have
-    /// changed.
+    /// or resumed during the round, and its state at the backup may have changed.
     fn merge_read(
         &self,
         now: Timestamp,
@@ -213,11 +209,6 @@ impl Engine {
             facts.phase = FiringPhase::Ended;
         } else if old.facts.phase == FiringPhase::Ended && read.phase == FiringPhase::Read {
             self.apply_lockout(id, old.span, &mut facts);
-        }
-
-        let skipped = PageStage::Muted(UpstreamMute::UNNAMED_SILENCE);
-        if old.span.ended_at.is_some() && old.facts.pagers.iter().any(|it| it.stage == skipped) {
-            facts.pagers.iter_mut().for_each(|page| page.stage = skipped.clone());
         }
         facts
     }
@@ -294,6 +285,7 @@ impl Engine {
         self.set_facts(now, key, facts);
         if let Some(open) = &mut self.backup.outcomes {
             open.all.remove(&key);
+            open.silenced_at.remove(&key);
             *open.counts.entry(outcome).or_default() += u64::from(is_counted);
         }
     }

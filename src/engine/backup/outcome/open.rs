@@ -81,6 +81,9 @@ pub(crate) struct OpenFirings {
     /// By push URL: the last poll of Prometheus that showed a delivery to that Alertmanager while
     /// tocsin could not reach it.
     pub(super) locked_out_at: BTreeMap<Arc<str>, Timestamp>,
+    /// The entries that were not sent an ended firing late, because of a silence. The next read puts
+    /// that into its facts.
+    pub(in crate::engine::backup) silenced_at: BTreeMap<FiringKey, Vec<[u8; 16]>>,
     /// How many firings were closed with each outcome since the startup.
     pub(in crate::engine::backup) counts: BTreeMap<PageOutcome, u64>,
 }

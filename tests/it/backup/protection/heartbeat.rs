@@ -195,12 +195,25 @@ async fn the_check_waits_for_the_first_heartbeats_result() {
 #[tokio::test]
 async fn forwarding_does_not_hide_a_forgotten_backup() {
     let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
-    let tocsin = forwarder(&alertmanager, &switch).flag("--delivery.pagers=webhook").start().await;
-    wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode", "Forwarding works"]).await;
+    let tocsin =
+        forwarder(&alertmanager, &switch).flag("--delivery.must-page=team=db").start().await;
+    let printed = wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode"]).await;
+    assert!(!printed.contains("Forwarding works"), "{printed}");
 
     let printed = tocsin.printed(&["check", "--forwarding"]).await;
     assert!(printed.contains("runs while tocsin is protected; none sent yet"), "{printed}");
     assert_eq!(switch.beats(), 0);
+}
+
+#[tokio::test]
+async fn a_forwarder_that_names_its_pagers_passes_and_sends_its_heartbeat() {
+    let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
+    let builder = forwarder(&alertmanager, &switch).flag("--delivery.pagers=webhook");
+    let tocsin = builder.flag("--delivery.fallback-on=team=db").start().await;
+    let printed =
+        wait_for_check(&tocsin, 0, &[SENT[0], "--delivery.fallback-on has no backup"]).await;
+    assert!(!printed.contains("PROTECTED") && !printed.contains('✗'), "{printed}");
+    assert_eq!(tocsin.metric("tocsin_protected", &["expected=\"true\""]).await, Some(1.0));
 }
 
 #[tokio::test]
@@ -212,7 +225,9 @@ async fn a_forwarder_that_polls_prometheus_passes_and_sends_its_heartbeat() {
         .flag(format!("--web.listen-address={address}"))
         .flag(format!("--prometheus.url=http://{}", prometheus.address()));
     let tocsin = builder.start().await;
-    wait_for_check(&tocsin, 0, &["Forwarding works", SENT[0]]).await;
+    let alert = serde_json::json!([{ "labels": { "alertname": "A" }, "generatorURL": "http://db-1/graph" }]);
+    assert_eq!(tocsin.push(&alert).await, Ok(200));
+    wait_for_check(&tocsin, 0, &["Forwarding works", SENT[0], "http://db-1 last pushed"]).await;
     assert_eq!(tocsin.metric("tocsin_protected", &["expected=\"true\""]).await, Some(1.0));
 }
 

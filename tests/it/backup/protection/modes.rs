@@ -104,13 +104,13 @@ async fn a_forwarder_looks_healthy_while_forwarding_works() {
 
     // This flag asks for protection.
     tocsin.stop().await;
-    tocsin.set_flags(&["--delivery.pagers=webhook"]);
+    tocsin.set_flags(&["--delivery.must-page=team=db"]);
     tocsin.start().await;
     wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a backup"]).await;
 
     alertmanager.set_reply(Reply::Status(503));
     assert_eq!(tocsin.push(&firing(1..2)).await, Ok(200));
-    wait_for_check(&tocsin, 1, &["Forwarding fails: ", "503"]).await;
+    wait_for_check(&tocsin, 1, &["✗ Alertmanagers", "503"]).await;
     assert_eq!(tocsin.command(&["check", "--forwarding"]).await.status.code(), Some(1));
     let output = tocsin.command(&["check", "--drill"]).await;
     let error = String::from_utf8_lossy(&output.stderr);

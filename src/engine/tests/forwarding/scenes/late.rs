@@ -7,7 +7,7 @@ use super::site::{
     copies, definition, ending, event, notified, resolve, restart, with_link, world,
 };
 use crate::engine::backup::outcome::open::FactChanges;
-use crate::engine::tests::sim::{labels, secs};
+use crate::engine::tests::sim::{Answer, labels, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, PROMETHEUS, World, alert};
 use crate::engine::{DeliveryInput, DirectPath, Input};
 use crate::model::{Alert, ChangeOutcome, ENDED_AT, NamedTimeInterval, PageOutcome, TimeInterval};
@@ -192,6 +192,25 @@ fn a_late_or_silenced_firing_is_not_reported_as_lost() {
         assert_eq!(counts, [(outcome, 1)]);
         assert_eq!(world.sidecar.engine.ledger().lost_events().len(), 0);
     }
+}
+
+#[test]
+fn a_late_page_that_the_pager_rejects_is_missed_unless_its_own_entry_silences_it() {
+    let mut world = world(false, 1);
+    world.flags.confirm = true;
+    world.silence("job", 10 * MINUTE);
+    let mut other = world.alertmanagers[0].definition();
+    other.receivers[0].name = "second".into();
+    other.routes[0].receiver = Some("second".into());
+    world.add_entry(&other);
+    world.alertmanagers.iter_mut().for_each(|it| it.has_metrics = true);
+    world.answer("second", Answer::Refuse);
+
+    fire_during_outage(&mut world, 2 * MINUTE);
+    assert_eq!(after_return(&mut world), NOTHING);
+    let missed = world.sidecar.engine.unreported_misses();
+    assert_eq!(Vec::from_iter(missed.iter().map(|it| &*it.pager.receiver)), ["second"]);
+    assert!(world.sidecar.engine.outcome_counts().contains(&(PageOutcome::Missed, 1)));
 }
 
 #[test]
