@@ -116,7 +116,7 @@ impl World {
         let arguments = ["tocsin", "--prometheus.url=http://prometheus"].map(str::to_owned);
         let command = Options::augment_args(clap::Command::new("tocsin"));
         let matches = command.get_matches_from(arguments.into_iter().chain(setup.flags()));
-        let options = Options::from_arg_matches(&matches).unwrap();
+        let options = Options::from_arg_matches(&matches).unwrap().normalized().unwrap();
         let [routes, backup_routes] = &setup.earlier;
         let mut world = Self {
             setup: setup.clone(),
