@@ -47,7 +47,13 @@ pub(super) fn alertmanager_findings(
         return vec![finding];
     }
 
-    let link = Link { forwarding, observed, followed, is_backup };
+    let link = Link {
+        forwarding,
+        observed,
+        followed,
+        is_backup,
+        has_second_root: config.second_root.is_some(),
+    };
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
     link.add_empty_list(&mut findings);
@@ -127,6 +133,7 @@ struct Link<'a> {
     /// Set if the Alertmanagers are those that Prometheus lists.
     followed: Option<&'a Observation>,
     is_backup: bool,
+    has_second_root: bool,
 }
 
 impl Link<'_> {
@@ -271,6 +278,8 @@ impl Link<'_> {
             "the backup is not paged until forwarding has worked"
         } else if is_locked_out {
             "only tocsin is locked out, and Prometheus still delivers"
+        } else if self.has_second_root {
+            "only the backup and the local routes can be notified"
         } else {
             "only the backup can be paged"
         };

@@ -19,8 +19,8 @@ use crate::net::clock::now;
 
 const USE_A_SILENCE: &str = "the Alertmanagers send the notifications and do not support \
     acknowledgements: create a silence there instead (tocsin silence add --alertmanager.url=THEIR-URL)";
-const ONLY_THE_BACKUP: &str = "This stops only the backup. To stop Alertmanager's own pages \
-    too, use tocsin silence add.";
+const ONLY_THE_BACKUP: &str = "This stops only the backup, and any local routes. To stop Alertmanager's \
+    own pages too, use tocsin silence add.";
 const ONLY_LOCAL_ROUTES: &str = "This stops only tocsin's local routes. Alertmanager still repeats \
     until you add a silence there (tocsin silence add --alertmanager.url=THEIR-URL).";
 

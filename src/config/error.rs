@@ -20,7 +20,7 @@ pub enum ConfigError {
     #[error("{}", lines(.0))]
     Invalid(Vec<Diagnostic>),
     /// Two files were given of a kind that cannot be joined.
-    #[error("{} and {} are both {kind} files: pass at most one in --config.file", .first.display(), .second.display())]
+    #[error("{} and {} are both {kind} files: pass at most one in --config.file; local routes go in --delivery.local-routes", .first.display(), .second.display())]
     DuplicateKind {
         /// `prometheus.yml` or `alertmanager.yml`.
         kind: &'static str,

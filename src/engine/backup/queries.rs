@@ -12,7 +12,7 @@ use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::ends::Audience;
 use crate::engine::store::rule_engines::RULE_ENGINE_SILENT;
 use crate::model::{
-    AlertId, Change, ChangeOutcome, ForwardOutcome, LabelSet, PageOutcome, Timestamp,
+    AlertId, AtBackup, Change, ChangeOutcome, ForwardOutcome, LabelSet, PageOutcome, Timestamp,
 };
 
 /// For the task that reads the Alertmanagers.
@@ -70,7 +70,10 @@ impl Engine {
     /// Returns true if one of tocsin's own receivers has the page of the alert's current firing.
     #[must_use]
     pub fn has_notified(&self, labels: &LabelSet) -> bool {
-        self.alerts.get(labels).is_some_and(|stored| self.has_reached_backup(stored.id))
+        self.alerts.get(labels).is_some_and(|stored| {
+            let at_backup = self.backup.facts(stored.id).map(|facts| &facts.backup);
+            self.has_reached_backup(stored.id) || matches!(at_backup, Some(AtBackup::Paged(..)))
+        })
     }
 
     /// Whether an Alertmanager or one of tocsin's own receivers has each firing `RuleEngineSilent`.

@@ -5,7 +5,7 @@ use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs};
 use super::stages::silence;
 use super::world::{MINUTE, NOTHING, World, upstream};
 use crate::engine::{Input, Options, PlanDefinition, RouteDefinition};
-use crate::model::ACKNOWLEDGEMENT;
+use crate::model::{ACKNOWLEDGEMENT, PageOutcome};
 
 /// They discard `quiet`, and wait longer for `slow` than it fires.
 fn local_routes() -> PlanDefinition {
@@ -144,6 +144,8 @@ fn adding_and_removing_a_root_repeats_nothing_and_closes_each_incident() {
         world.run(40);
         world.resolve("b");
         world.run(50);
+        assert_eq!(told(&world), NOTHING);
+        assert!(world.sidecar.engine.outcome_counts().contains(&(PageOutcome::BackupPaged, 1)));
         assert_eq!(notified(&mut world.sidecar), [format!("{kept} -b")]);
     }
 }

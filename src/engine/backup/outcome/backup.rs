@@ -32,6 +32,10 @@ impl Engine {
         id: AlertId,
         facts: &FiringFacts,
     ) -> AtBackup {
+        // That stays true if the backup is removed.
+        if matches!(facts.backup, AtBackup::Paged(..)) {
+            return facts.backup.clone();
+        }
         let Some(needs) = &self.delivery.needs else {
             // Local routes have a copy of the silences too.
             let is_unpaged = facts.pagers.iter().any(|page| page.evidence != PageEvidence::Logged);
@@ -39,9 +43,6 @@ impl Engine {
             let hold = if is_missing { self.silence(now, id) } else { None };
             return hold.map_or(AtBackup::Absent, AtBackup::Held);
         };
-        if matches!(facts.backup, AtBackup::Paged(..)) {
-            return facts.backup.clone();
-        }
         if needs.needs_backup(id) {
             return self.backup_while_needed(now, id, facts);
         }

@@ -71,7 +71,7 @@ async fn a_sidecar_shows_whom_the_alertmanager_has_and_has_not_notified() {
     assert_eq!(covered["toAcknowledge"]["alerts"], 1);
     let printed = tocsin.printed(&["ack", "alertname=~\".+\""]).await;
     assert!(printed.contains("Broken") && printed.contains("Delivered"), "{printed}");
-    assert!(printed.contains("This stops only the backup."), "{printed}");
+    assert!(printed.contains("This stops only the backup, and any local routes."), "{printed}");
 }
 
 #[tokio::test]
