@@ -8,6 +8,7 @@ pub(super) mod from_config;
 pub(super) mod inhibit_rule;
 pub(super) mod integration_set;
 pub(super) mod matcher_index;
+pub(super) mod mode;
 pub(super) mod plan;
 pub(super) mod receiver;
 pub(super) mod role;

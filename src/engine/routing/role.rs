@@ -1,10 +1,8 @@
-//! What a route is for, and what that makes of the whole tocsin.
+//! What a route is for.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-
-use super::plan::Plan;
 
 const LOCAL: &str = "local:";
 const BACKUP: &str = "fallback:";
@@ -61,49 +59,6 @@ impl From<Option<String>> for Role {
             None => Self::Standalone,
             Some(mark) if let Some(name) = mark.strip_prefix(LOCAL) => Self::Local(name.into()),
             Some(mark) => Self::Backup(mark.strip_prefix(BACKUP).unwrap_or(mark).into()),
-        }
-    }
-}
-
-/// When tocsin notifies receivers itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
-    /// There is no `alertmanager.yml`.
-    Never,
-    Always,
-    Backup,
-    Shadow,
-}
-
-impl Mode {
-    #[must_use]
-    pub fn of(plan: Option<&Plan>) -> Self {
-        match plan {
-            None => Self::Never,
-            Some(plan) if plan.options().shadow => Self::Shadow,
-            Some(plan) if plan.has_backup() => Self::Backup,
-            Some(_) => Self::Always,
-        }
-    }
-
-    /// The field `notifies` of `GET /api/v2/status`.
-    #[must_use]
-    pub const fn when(self) -> &'static str {
-        match self {
-            Self::Never => "never",
-            Self::Always => "always",
-            Self::Backup => "fallback",
-            Self::Shadow => "shadow",
-        }
-    }
-
-    /// The field `notifies` of API v1.
-    #[must_use]
-    pub const fn who(self) -> &'static str {
-        match self {
-            Self::Never => "alertmanagers",
-            Self::Always => "tocsin",
-            Self::Backup | Self::Shadow => self.when(),
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::state::Kept;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
-use crate::engine::routing::role::Mode;
+use crate::engine::routing::mode::Mode;
 use crate::engine::routing::root::Root;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::engine::store::disagreements::Disagreement;

@@ -7,7 +7,7 @@ use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::backup::pagers::reports_missed_pages;
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
-use crate::engine::routing::role::Mode;
+use crate::engine::routing::mode::Mode;
 use crate::model::{AlertId, Timestamp};
 
 /// Whether tocsin itself sends notifications.
