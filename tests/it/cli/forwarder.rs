@@ -26,10 +26,11 @@ const WORKING_FLAGS: &str = "
 
 /// Neither do these, but they need a file, a server or a socket, and have tests of their own.
 const FLAGS_WITH_A_SETUP: &str = "
-    config.file heartbeat.http.config.file heartbeat.method heartbeat.url heartbeat.url-file
+    config.file delivery.local-routes
+    heartbeat.http.config.file heartbeat.method heartbeat.url heartbeat.url-file
     web.config.file web.listen-address web.page-folder web.socket-group web.systemd-socket";
 
-/// With these, tocsin watches Prometheus or the pagers, and the check says that it lacks a backup.
+/// With these, tocsin watches Prometheus or the pagers.
 const WATCHING_FLAGS: &str = "
     delivery.confirm delivery.must-page delivery.pagers
     prometheus.http.config.file prometheus.url";

@@ -155,7 +155,7 @@ async fn the_same_problems_fail_the_forwarding_check_and_stop_the_heartbeat() {
         (TocsinBuilder::forwarding_to(&[]), "✗ Alertmanagers", false),
         (with_read_only_data(working()), "✓ Alertmanagers  1 of 1 accept alerts\n✗ Storage", false),
         (to(&[&[&up, &down]]), "! Alertmanagers", true),
-        (working().flag("--alerts.timeout-grace-except='A'"), "✗ Configuration", true),
+        (working().flag("--alerts.timeout-grace-except='A'"), "! Configuration", true),
         (working().file("jobs.yml", jobs).flag("--config.file=jobs.yml"), "overdue: export", true),
     ] {
         let switch = Switch::start().await;
@@ -195,8 +195,11 @@ async fn the_check_waits_for_the_first_heartbeats_result() {
 #[tokio::test]
 async fn forwarding_does_not_hide_a_forgotten_backup() {
     let (alertmanager, switch) = (Sink::start().await, Switch::start().await);
-    let tocsin =
-        forwarder(&alertmanager, &switch).flag("--delivery.must-page=team=db").start().await;
+    let tocsin = forwarder(&alertmanager, &switch)
+        .flag("--delivery.pagers=webhook")
+        .flag("--delivery.must-page=team=db")
+        .start()
+        .await;
     let printed = wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode"]).await;
     assert!(!printed.contains("Forwarding works"), "{printed}");
 

@@ -104,7 +104,7 @@ async fn a_forwarder_looks_healthy_while_forwarding_works() {
 
     // This flag asks for protection.
     tocsin.stop().await;
-    tocsin.set_flags(&["--delivery.must-page=team=db"]);
+    tocsin.set_flags(&["--delivery.pagers=webhook", "--delivery.must-page=team=db"]);
     tocsin.start().await;
     wait_for_check(&tocsin, 1, &["NOT PROTECTED  Mode: a sidecar without a backup"]).await;
 

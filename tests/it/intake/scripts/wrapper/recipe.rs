@@ -1,4 +1,4 @@
-//! The parts of `docs/scripts.md` that depend on what a site already has.
+//! The parts of the recipe for cron jobs that depend on what a site already has.
 
 use tokio::process::Command;
 
@@ -8,7 +8,7 @@ use crate::harness::{Release, Sink, Tocsin, TocsinBuilder, eventually};
 
 /// The last version of `file` that the page shows.
 fn block(file: &str) -> String {
-    let mut blocks = Page::read("docs/scripts.md").blocks.into_iter();
+    let mut blocks = Page::section("docs/setup.md#8-watch-a-cron-job").blocks.into_iter();
     blocks.rfind(|block| block.text.starts_with(&format!("# {file}"))).expect(file).text
 }
 
