@@ -68,11 +68,12 @@ prometheus:
           # The same as the operator gives your Alertmanagers.
           - --cluster.label={{ .Values.alertmanager.alertmanagerSpec.clusterLabel | default (printf "%s/%s" (include "kube-prometheus-stack-alertmanager.namespace" .) (include "kube-prometheus-stack.alertmanager.crname" .)) }}
           - --web.listen-address=127.0.0.1:9095
-        # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
-        # any container, including this one, is not running.
+          - --web.listen-address=unix:/run/tocsin/tocsin.sock
+        # The kubelet cannot reach the pod's 127.0.0.1, and in a sandbox or a user namespace that port may reject the probe.
+        # There is no readiness probe, but the pod is unready while any container, including this one, is not running.
         livenessProbe:
           exec:
-            command: [/usr/bin/tocsin, queues]
+            command: [/usr/bin/tocsin, queues, --tocsin.url=unix:/run/tocsin/tocsin.sock]
           periodSeconds: 60
           timeoutSeconds: 15
         resources:
@@ -89,6 +90,8 @@ prometheus:
         volumeMounts:
           - name: tocsin-config
             mountPath: /etc/tocsin
+          - name: tocsin-socket
+            mountPath: /run/tocsin
           # Prometheus's data volume.
           - name: '{{ dig "volumeClaimTemplate" "metadata" "name" (printf "prometheus-%s-db" (include "kube-prometheus-stack.prometheus.crname" .)) (.Values.prometheus.prometheusSpec.storageSpec | default dict) }}'
             subPath: tocsin
@@ -98,3 +101,5 @@ prometheus:
       - name: tocsin-config
         secret:
           secretName: tocsin-fallback
+      - name: tocsin-socket
+        emptyDir: {}

@@ -145,11 +145,11 @@ spec:
             - --web.listen-address=127.0.0.1:9095
             # Rule engines in other containers of the pod mount this directory.
             - --web.listen-address=unix:/run/tocsin/tocsin.sock
-          # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
-          # any container, including this one, is not running.
+          # The kubelet cannot reach the pod's 127.0.0.1, and in a sandbox or a user namespace that port may reject the probe.
+          # There is no readiness probe, but the pod is unready while any container, including this one, is not running.
           livenessProbe:
             exec:
-              command: [/usr/bin/tocsin, queues]
+              command: [/usr/bin/tocsin, queues, --tocsin.url=unix:/run/tocsin/tocsin.sock]
             periodSeconds: 60
             timeoutSeconds: 15
           resources:

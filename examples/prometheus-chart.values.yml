@@ -34,11 +34,12 @@ server:
         - --heartbeat.url-file=/etc/tocsin/heartbeat.url
         - --storage.path=/data
         - --web.listen-address=127.0.0.1:9095
-      # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
-      # any container, including this one, is not running.
+        - --web.listen-address=unix:/run/tocsin/tocsin.sock
+      # The kubelet cannot reach the pod's 127.0.0.1, and in a sandbox or a user namespace that port may reject the probe.
+      # There is no readiness probe, but the pod is unready while any container, including this one, is not running.
       livenessProbe:
         exec:
-          command: [/usr/bin/tocsin, queues]
+          command: [/usr/bin/tocsin, queues, --tocsin.url=unix:/run/tocsin/tocsin.sock]
         periodSeconds: 60
         timeoutSeconds: 15
       resources:
@@ -55,6 +56,8 @@ server:
       volumeMounts:
         - name: tocsin-config
           mountPath: /etc/tocsin
+        - name: tocsin-socket
+          mountPath: /run/tocsin
         # Prometheus's data volume, unless server.persistentVolume.statefulSetNameOverride renames it.
         - name: storage-volume
           subPath: tocsin
@@ -64,6 +67,8 @@ server:
     - name: tocsin-config
       secret:
         secretName: tocsin-fallback
+    - name: tocsin-socket
+      emptyDir: {}
 
 scrapeConfigs:
   tocsin:

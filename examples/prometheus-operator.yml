@@ -106,11 +106,12 @@ spec:
         # The same as your Alertmanagers' flag. The operator sets it to NAMESPACE/NAME of the Alertmanager resource.
         - --cluster.label=monitoring/main
         - --web.listen-address=127.0.0.1:9095
-      # The kubelet cannot reach the pod's 127.0.0.1. There is no readiness probe, but the pod is unready while
-      # any container, including this one, is not running.
+        - --web.listen-address=unix:/run/tocsin/tocsin.sock
+      # The kubelet cannot reach the pod's 127.0.0.1, and in a sandbox or a user namespace that port may reject the probe.
+      # There is no readiness probe, but the pod is unready while any container, including this one, is not running.
       livenessProbe:
         exec:
-          command: [/usr/bin/tocsin, queues]
+          command: [/usr/bin/tocsin, queues, --tocsin.url=unix:/run/tocsin/tocsin.sock]
         periodSeconds: 60
         timeoutSeconds: 15
       resources:
@@ -127,6 +128,8 @@ spec:
       volumeMounts:
         - name: tocsin-config
           mountPath: /etc/tocsin
+        - name: tocsin-socket
+          mountPath: /run/tocsin
         # Prometheus's data volume: prometheus-NAME-db, unless `volumeClaimTemplate` has a name.
         # WARNING: a wrong name takes Prometheus down. The API server rejects the StatefulSet, and the operator then
         # deletes it with every replica. Copy the name from a running pod, as docs/kubernetes.md shows.
@@ -137,3 +140,5 @@ spec:
     - name: tocsin-config
       secret:
         secretName: tocsin
+    - name: tocsin-socket
+      emptyDir: {}

@@ -22,6 +22,13 @@ step_the_recipe_works_under_the_restricted_profile() {
   retry grep /ping/TOKEN /run/requests
 }
 
+step_the_liveness_probe_passes_over_the_socket() {
+  local probe
+  read -ra probe <<<"$(kubectl get pod prometheus-0 --output=jsonpath='{.spec.containers[1].livenessProbe.exec.command[*]}')"
+  [[ ${probe[*]} == *=unix:/* ]]
+  kubectl exec prometheus-0 -c tocsin -- "${probe[@]}"
+}
+
 step_the_web_ui_works_over_a_port_forward() {
   timeout 600 kubectl port-forward prometheus-0 9095 &
   retry prints Steady curl -fsS localhost:9095/api/v1/groups

@@ -316,15 +316,14 @@ async fn assert_backup_pages(tocsin: &Api, alertmanager: &Sink, pager: &Sink) {
     wait_for_notification(pager, "DiskFull").await;
 }
 
-async fn assert_probe_succeeds(container: &Value, tocsin: &Api) {
+async fn assert_probe_succeeds(container: &Value, root: &str) {
     let probe = container["livenessProbe"]["exec"]["command"].as_array().expect("a probe");
     let probe = probe.iter().map(|word| word.as_str().expect("a string")).collect::<Vec<_>>();
     assert_eq!(probe[0], "/usr/bin/tocsin");
+    assert!(probe.iter().any(|word| word.starts_with("--tocsin.url=unix:/")), "{probe:?}");
     let mut command = Command::new(env!("CARGO_BIN_EXE_tocsin"));
-    let command = command
-        .args(&probe[1..])
-        .arg(format!("--tocsin.url={}", tocsin.url("")))
-        .kill_on_drop(true);
+    let arguments = probe[1..].iter().map(|word| word.replace("unix:/", &format!("unix:{root}/")));
+    command.args(arguments).kill_on_drop(true);
     let output = command.output().await.expect("the binary");
     assert!(output.status.success(), "{output:?}");
 }
@@ -385,7 +384,7 @@ async fn example_runs(file: &str) {
     wait_for_active(&tocsin, &[sink.address().to_string()]).await;
     wait_for_notification(&pager, "TocsinTestNotification").await;
     assert_backup_pages(&tocsin, &sink, &pager).await;
-    assert_probe_succeeds(container, &tocsin).await;
+    assert_probe_succeeds(container, &root).await;
 }
 
 #[tokio::test]
