@@ -8,12 +8,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use http::header::{ACCEPT, ALLOW, AUTHORIZATION, CONNECTION, ORIGIN, USER_AGENT};
-use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Version};
+use http::{Extensions, HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Version};
 use hyper::body::{Body, Incoming};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use prometheus::Registry;
+use tokio::sync::OnceCell;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -43,6 +44,7 @@ use super::v2::push_api::PushApi;
 use super::v2::{alerts, groups, openapi, receivers, silences, status};
 use crate::check::CheckHandle;
 use crate::daemon::Handle;
+use crate::engine::Pusher;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
 use crate::model::Matchers;
 use crate::net::blocking::run_blocking;
@@ -68,7 +70,7 @@ pub struct ApiConfig {
     pub limits: BodyLimits,
     pub origins: Origins,
     /// Who has full access on loopback. `None` in standalone mode, where every client has.
-    pub members: Option<Members>,
+    pub members: Option<Arc<Members>>,
     /// The web UI's static files.
     pub page: UiFiles,
     /// `--web.user-from`
@@ -149,7 +151,7 @@ impl Api {
     async fn respond(
         &self,
         route: Route,
-        request: Request<impl IncomingBody>,
+        mut request: Request<impl IncomingBody>,
         anonymous: Option<Loopback>,
     ) -> Response {
         if let Some(err) = self.config.origins.check(&request) {
@@ -166,7 +168,24 @@ impl Api {
                 return self.respond_to_outside_user(route, connection, &err);
             }
         }
+
+        if matches!(route, Route::PostAlerts | Route::PostAlertsV1) {
+            let pusher = self.pusher(request.extensions(), anonymous).await;
+            request.extensions_mut().insert(pusher);
+        }
         self.run_handler(route, request).await
+    }
+
+    /// A loopback client is identified once per connection.
+    async fn pusher(&self, request: &Extensions, anonymous: Option<Loopback>) -> Pusher {
+        let Some(members) = &self.config.members else { return Pusher::Unidentified };
+        match (request.get(), anonymous.zip(request.get::<Arc<OnceCell<Pusher>>>())) {
+            (Some(Peer::Unix { uid, .. }), _) => Pusher::Member(*uid),
+            (_, Some((connection, known))) => {
+                *known.get_or_init(|| members.identify(connection)).await
+            }
+            _ => Pusher::Unidentified,
+        }
     }
 
     fn respond_to_outside_user(&self, route: Route, connection: Loopback, err: &str) -> Response {
@@ -507,8 +526,10 @@ async fn serve_requests(
     let stream = connection.share();
 
     let waited = Mutex::new(waited);
+    let pusher = Arc::new(OnceCell::<Pusher>::new());
     let service = service_fn(|mut request: Request<Incoming>| {
         let waited = waited.lock().ok().and_then(|mut waited| waited.take());
+        request.extensions_mut().insert(Arc::clone(&pusher));
         let server = Arc::clone(server);
         let activity = activity.clone();
         let monitor = monitor.clone();

@@ -275,7 +275,7 @@ async fn read_alertmanager(
 
 struct Status {
     plan: Result<Arc<Plan>, String>,
-    /// For a user without access, a tocsin's configuration is only a comment that says why.
+    /// Why a tocsin hides its configuration from this user.
     hidden: Option<String>,
     is_clustered: bool,
     started_at: Option<Timestamp>,
@@ -288,9 +288,8 @@ fn decode_status(body: &[u8]) -> Result<Option<Status>, String> {
     }
     let text = status.config.ok_or("the response is not an Alertmanager's status")?;
     let tocsin = DeliveryStatus::deserialize(&status.tocsin).ok();
-    let comment = text.trim_end().strip_prefix("# ").filter(|it| !it.contains('\n'));
     Ok(Some(Status {
-        hidden: comment.filter(|_| tocsin.is_some()).map(str::to_owned),
+        hidden: status.tocsin["configHidden"].as_str().map(str::to_owned),
         plan: compile_config(&text, tocsin.as_ref()),
         is_clustered: status.cluster_name.is_some(),
         started_at: status.started_at,

@@ -193,7 +193,7 @@ impl Facts {
         let silences = view.iter().flat_map(|view| view.silences().iter());
         let silences = silences.map(|(silence, _)| Arc::clone(silence)).collect();
         let name = polled.map_or("…", Observation::name);
-        let silent = silent_labels(name, &daemon.own_rules().borrow());
+        let silent = silent_labels(name, daemon);
         Some(Self {
             now,
             prepared,

@@ -43,6 +43,7 @@ pub(crate) use self::answers::{
 pub(crate) use self::common::RECEIVER_NAMES;
 pub use self::drill::{DrillError, DrillResult};
 pub(crate) use self::fate::RuleJudge;
+pub(crate) use self::pushes::tenants::Tenant;
 pub use self::task::CheckHandle;
 pub(crate) use self::task::CheckTask;
 pub use self::verdict::{Link, LinkId, LinkStatus, Verdict};

@@ -8,7 +8,7 @@ use std::path::Path;
 use super::facts::backup_of;
 use super::verdict::{Finding, count};
 use super::{common, flags};
-use crate::config::{ClientAuth, Config, FileRole, PrometheusConfig, WebConfig, glob};
+use crate::config::{ClientAuth, Config, ConfigError, FileRole, PrometheusConfig, WebConfig, glob};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
 use crate::forward::QueueView;
@@ -32,7 +32,11 @@ pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> 
         findings.push(Finding::failed(mistake, "Correct the flag, and restart tocsin."));
     }
     if let Some(error) = &daemon.reloader.status().last_error {
-        let message = "the last reload failed, so tocsin would not start with the present files";
+        let message = if matches!(error, ConfigError::UnknownTenant(_)) {
+            "the last reload failed, and after a restart an entry's alerts would wait for its tenant"
+        } else {
+            "the last reload failed, so tocsin would not start with the present files"
+        };
         let errors = error.to_string().replace('\n', "; ");
         findings.push(Finding::warning(message, &format!("Correct this error: {errors}")));
     }

@@ -117,7 +117,7 @@ impl CheckTask {
             )?,
             rule_table: TableCache::default(),
             rejected: RejectedPushes::default(),
-            tenants: Tenants::new(&options.storage_path),
+            tenants: Tenants::new(options.tenant_renames.clone()),
             drill: Arc::new(Semaphore::new(1)),
             poll_interval: options.prometheus_interval,
         };

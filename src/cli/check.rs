@@ -41,7 +41,7 @@ pub(super) struct Check {
     #[arg(long, value_name = "NAME", requires = "drill")]
     receiver: Option<String>,
     /// Check only forwarding. Exits 0 if each entry of alerting.alertmanagers has an Alertmanager
-    /// that accepts alerts, no second tenant lacks an entry, and tocsin can write its journal.
+    /// that accepts alerts, no tenant lacks an entry, and tocsin can write its journal.
     #[arg(long, conflicts_with = "drill")]
     forwarding: bool,
     /// Repeat the check for this long, until it passes and the first heartbeat has a result.

@@ -44,6 +44,7 @@ fn render(QueuesData { queues, relabel_drops }: &QueuesData) -> String {
     for rule in &queues.targets_dropped_by {
         lines.push(format!("Targets are dropped by {rule}."));
     }
+    lines.extend(queues.held_entries.iter().map(|error| format!("Held entry: {error}")));
     for failure in &queues.discovery_errors {
         lines.push(format!("Discovery error: {failure}"));
     }
@@ -90,7 +91,9 @@ fn notice(queues: &daemon::Queues) -> Option<String> {
                 .to_owned(),
         )
     } else if queues.alertmanagers.is_empty() || waiting > 0 {
-        let problem = if queues.alertmanagers.is_empty() {
+        let problem = if !queues.held_entries.is_empty() {
+            "An entry of alerting.alertmanagers waits for its tenant's file"
+        } else if queues.alertmanagers.is_empty() {
             "No Alertmanager discovered"
         } else {
             "An entry of alerting.alertmanagers has no discovered Alertmanager"
@@ -135,7 +138,8 @@ fn queue_lines(view: &AlertmanagerView) -> Vec<String> {
     }
 
     if let Some(dropped @ 1..) = view.outcomes.get("suppressed") {
-        let causes = "by alert_relabel_configs, or as late alerts that were silenced";
+        let causes =
+            "by alert_relabel_configs, as another tenant's, or as late alerts that were silenced";
         lines.push(format!("  dropped    {dropped} changes, {causes}"));
     }
     for rejected in &view.rejected {
@@ -201,7 +205,7 @@ mod tests {
                oldest     2026-01-01T00:00:00.000Z\n  \
                response   failed at 2026-01-01T00:00:01.000Z: bad response status 503\n  \
                next retry 2026-01-01T00:00:05.000Z\n  \
-               dropped    7 changes, by alert_relabel_configs, or as late alerts that were silenced\n  \
+               dropped    7 changes, by alert_relabel_configs, as another tenant's, or as late alerts that were silenced\n  \
                rejected   {\"alertname\":\"x\"} (2 times, last at then): no\n\
              Dropped target: http://old:9093/api/v2/alerts\n\
              Dropped targets: 2 more, which /api/v1/alertmanagers lists\n\

@@ -190,7 +190,7 @@ impl Coordinator {
         on_parsed(&config);
         // At startup, the other entries must work meanwhile.
         if let Some(error) = config.tenant_error().filter(|_| self.status.last_success.is_some()) {
-            return Err(ConfigError::Rejected(Arc::from(SubscriberError::from(error))));
+            return Err(ConfigError::UnknownTenant(error));
         }
 
         let prepared = self.subscribers.iter_mut().map(|prepare| {
@@ -275,11 +275,16 @@ impl Config {
         self.prometheus.as_ref().is_some_and(|file| !file.alerting.alertmanagers.is_empty())
     }
 
-    /// Why the tenant of an entry is unknown, with the entry's position.
+    /// The first of [`Self::tenant_errors`].
     #[must_use]
     pub fn tenant_error(&self) -> Option<String> {
-        let mut entries = self.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
-        entries.find_map(|it| Some(format!("{}: {}", it.position, it.tenant_error.as_ref()?)))
+        self.tenant_errors().next()
+    }
+
+    /// Why the tenants of entries are unknown, each with its entry's position.
+    pub(crate) fn tenant_errors(&self) -> impl Iterator<Item = String> {
+        let entries = self.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+        entries.filter_map(|it| Some(format!("{}: {}", it.position, it.tenant_error.as_ref()?)))
     }
 
     /// The warnings and file references of each file.

@@ -34,6 +34,9 @@ pub enum ConfigError {
         .path.display()
     )]
     KindChanged { path: PathBuf, was: &'static str, is: &'static str },
+    /// The file with an entry's tenant cannot be read. Only a startup continues without it.
+    #[error("{0}")]
+    UnknownTenant(String),
     /// A subscriber rejected the configuration.
     #[error("{0}")]
     Rejected(Arc<dyn std::error::Error + Send + Sync>),
@@ -70,7 +73,10 @@ impl ConfigError {
                     Box::<dyn std::error::Error + Send + Sync>::from(redact(&error.to_string()))
                         .into();
             }
-            Self::Read { .. } | Self::DuplicateKind { .. } | Self::KindChanged { .. } => {}
+            Self::Read { .. }
+            | Self::DuplicateKind { .. }
+            | Self::KindChanged { .. }
+            | Self::UnknownTenant(_) => {}
         }
         self
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::config::{Config, Coordinator, Position};
+use crate::config::{Config, Coordinator, Position, TENANT_LABEL, set_tenant};
 use crate::model::{LabelSet, LabelSetBuilder, MatcherMode, RelabelRule, relabel_builder};
 
 /// The rules for accepting pushed alerts. A reload replaces them as a whole.
@@ -43,6 +43,7 @@ impl IntakeRules {
 
     /// Labels an alert that tocsin raises itself. Relabelling may change it, but never loses it: a
     /// `keep` rule that was written for other alerts must not drop the page about their dead sender.
+    /// Its tenant stays, because an alert without one goes to every tenant.
     pub(crate) fn label_own_alert<'a>(
         &self,
         labels: impl IntoIterator<Item = (&'a str, &'a str)>,
@@ -50,7 +51,11 @@ impl IntakeRules {
         let own: LabelSet = labels.into_iter().filter(|(_, value)| !value.is_empty()).collect();
         let mut relabelled = own.clone();
         self.relabel(&mut relabelled);
-        if relabelled.is_empty() { own } else { relabelled }
+        if relabelled.is_empty() {
+            return own;
+        }
+        set_tenant(&mut relabelled, own.get(TENANT_LABEL));
+        relabelled
     }
 
     pub(crate) fn changes_labels(&self) -> bool {

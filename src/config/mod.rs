@@ -61,9 +61,12 @@ pub use prometheus::PrometheusConfig;
 pub(crate) use relabel::RelabelConfigs;
 pub use secret::Secret;
 pub(crate) use suggest::nearest;
+pub use tenant::TenantRename;
 #[cfg(test)]
 pub(crate) use tenant::rules as tenant_rules;
-pub(crate) use tenant::{TENANT_HEADER, TENANT_LABEL};
+pub(crate) use tenant::{
+    TENANT_HEADER, TENANT_LABEL, TENANT_RULE, sent_by as tenant_sent_by, set_tenant,
+};
 pub use tocsin::{EscalationConfig, ExpectedAlertConfig, ReceiverTestConfig, TocsinFile};
 pub(crate) use url::{NUMERIC_HOST_SUFFIX, parse_url};
 pub use url::{SecretUrl, ServiceUrl, Url};

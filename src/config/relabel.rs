@@ -51,7 +51,7 @@ impl RelabelConfigs {
     pub fn alert_rule_name(&self, rule: usize) -> String {
         match rule.checked_sub(self.implicit) {
             Some(index) => format!("alert_relabel_configs[{index}]"),
-            None => format!("http_headers.{}", tenant::TENANT_HEADER),
+            None => tenant::TENANT_RULE.to_owned(),
         }
     }
 

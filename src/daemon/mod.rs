@@ -34,7 +34,7 @@ pub use options::{
     BOOLEAN_FLAGS, COMMAND_USER_AGENT, DeliveryMode, JOB_USER_AGENT, Options, SIDECAR_ADDRESS,
     UiMode,
 };
-pub(crate) use options::{EXPIRE_USER_AGENT, is_alert_expire};
+pub(crate) use options::{EXPIRE_USER_AGENT, push_kind};
 pub use reload::check::{CheckedConfig, check};
 pub(crate) use reload::delivery::ESCALATION_IN_BACKUP;
 #[cfg(test)]

@@ -19,9 +19,10 @@ use super::flag_parsers::{
 use super::host::{memory, open_files};
 use super::storage::fallback_name;
 use super::telemetry::log::{LogFormat, LogLevel};
-use crate::config::{Config, PagerList, SecretUrl};
+use crate::config::{Config, PagerList, SecretUrl, TenantRename};
 use crate::engine::{self, MatcherDefinition, Pagers, PagingFlags, StoreLimits};
 use crate::gossip::ClusterOptions;
+use crate::history::PushKind;
 use crate::model::{
     MatchType, Matcher, MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
     parse_positive_duration as parse_positive, parse_size,
@@ -36,13 +37,19 @@ pub const SIDECAR_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOC
 pub const COMMAND_USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"), " (command)");
 /// The `User-Agent` of `tocsin alert-on-failure`.
 pub const JOB_USER_AGENT: &str = concat!("tocsin/", env!("CARGO_PKG_VERSION"), " (job)");
-/// The `User-Agent` of `tocsin alert expire`. It starts with that of the other commands.
+/// The `User-Agent` of `tocsin alert expire`.
 pub(crate) const EXPIRE_USER_AGENT: &str =
     concat!("tocsin/", env!("CARGO_PKG_VERSION"), " (command) (expire)");
 
-/// Returns true if the client of a push is `tocsin alert expire`, of any version.
-pub(crate) fn is_alert_expire(client: &str) -> bool {
-    client.starts_with("tocsin/") && client.contains(" (expire)")
+/// Reads one of these `User-Agent`s, of any version.
+pub(crate) fn push_kind(user_agent: &str) -> PushKind {
+    let comments = user_agent.strip_prefix("tocsin/").and_then(|rest| rest.split_once(' '));
+    match comments.map(|(_version, comments)| comments) {
+        Some("(job)") => PushKind::Job,
+        Some("(command)") => PushKind::Command,
+        Some("(command) (expire)") => PushKind::Expire,
+        _ => PushKind::Sender,
+    }
 }
 
 /// Boolean flags, which can be negated as `--no-FLAG`.
@@ -318,6 +325,9 @@ pub struct Options {
     #[arg(long = "alerts.dead-mans-switch", help_heading = ALERTS, value_name = "NAME",
         value_delimiter = ',', value_parser = parse_alert_name)]
     pub dead_mans_switches: Vec<String>,
+    /// Treat a push whose X-Scope-OrgID is FROM as the tenant TO's. Repeatable.
+    #[arg(long = "alerts.rename-tenant", help_heading = ALERTS, value_name = "FROM=TO")]
+    pub tenant_renames: Vec<TenantRename>,
 
     /// Queue capacity per Alertmanager, in alerts. Alerts that overflow stay in the store and are
     /// sent later.

@@ -96,6 +96,11 @@ impl Engine {
             Input::SocketAlerts(alerts) => return self.handle_alerts(now, alerts, None, true),
             Input::GraceEnded(states) => return self.end_grace(now, &states),
             Input::Withdrawn(ids) => self.withdraw(now, ids),
+            Input::Claimed(claims) => {
+                let record = record::claimed(now, &claims);
+                self.alerts.set_claims(claims);
+                Some(record)
+            }
             Input::Destinations(active) => {
                 self.set_destinations(now, &active).then(|| record::destinations(now, &active))
             }

@@ -15,6 +15,7 @@ use super::cluster::Cluster;
 use super::forwarding::routing::Routing;
 use super::mute::silence::{SilenceChange, SilenceError};
 use super::routing::plan::Plan;
+use super::store::claim::Claim;
 use super::store::direct_path::DirectPath;
 use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::model::{
@@ -42,6 +43,8 @@ pub enum Input {
     GraceEnded(Vec<(AlertId, Sequence)>),
     /// A person has resolved these alerts. This follows their push.
     Withdrawn(Vec<AlertId>),
+    /// Who may end these alerts. This follows their push.
+    Claimed(Vec<(AlertId, Claim)>),
     /// The complete list of Alertmanagers. An `alertmanagers` entry that has discovered none is
     /// listed with an empty URL.
     Destinations(Vec<Destination>),

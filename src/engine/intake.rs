@@ -13,7 +13,6 @@ use super::store::alerts::{Capacity, HashedAlert, Origin, StoredAlert};
 use super::store::ends::{Grace, Reach};
 use super::store::eviction::Exhausted;
 use super::store::origin::{Origins, lacks_start};
-use super::store::rule_engines;
 use super::store::timeout_grace::DEFAULT_GRACE;
 use crate::engine::store::ends::Audience;
 use crate::model::{Accepted, Alert, AlertId, Change, LabelSet, Sequence, Timestamp, Timing};
@@ -38,9 +37,8 @@ impl Engine {
         path: Option<Arc<str>>,
         is_over_socket: bool,
     ) -> Handled {
-        for name in self.rule_engines.record_push(now, &alerts) {
-            self.resolve_silent_alert(&name, now);
-        }
+        let resolves = self.rule_engines.record_push(now, &alerts);
+        self.raise_all(resolves);
 
         let mut record = AlertsRecord::new(now, path.as_deref());
         let mut handled =
@@ -206,8 +204,8 @@ impl Engine {
         accepted: &Accepted,
         handled: &mut Handled,
     ) {
-        if let Some(replaced) = self.rule_engines.record_takeover(previous, &accepted.alert) {
-            self.resolve_silent_alert(&replaced, now);
+        if let Some(resolves) = self.rule_engines.record_takeover(previous, &accepted.alert) {
+            self.raise_all(resolves);
         }
         if accepted.change != Some(Change::Firing) {
             return;
@@ -228,10 +226,10 @@ impl Engine {
             && previous.updated_at >= self.delivery.grace.started_at
     }
 
-    /// Resolves a rule engine's `RuleEngineSilent` alert.
-    fn resolve_silent_alert(&mut self, name: &str, now: Timestamp) {
-        let resolved = rule_engines::resolved_silent_alert(name, now);
-        self.delivery.outbox.push(Action::Raise(Box::new(resolved)));
+    fn raise_all(&mut self, alerts: Vec<Alert>) {
+        for alert in alerts {
+            self.delivery.outbox.push(Action::Raise(Box::new(alert)));
+        }
     }
 
     /// Takes an alert from `Action::Raise` after labelling, and returns the state to push. Returns
@@ -272,8 +270,7 @@ impl Engine {
         for silent in self.rule_engines.check(now, started_at, &self.alerts, &self.limits.switches)
         {
             if self.raises_silent_alerts() {
-                let alert = rule_engines::silent_alert(&silent, now);
-                self.delivery.outbox.push(Action::Raise(Box::new(alert)));
+                self.raise_all(self.rule_engines.silent_alerts(&silent, now));
             }
             self.delivery.outbox.push(Action::Notice(Notice::RuleEngineSilent(silent)));
         }

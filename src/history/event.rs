@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::rules::Rules;
+use crate::engine::Pusher;
 use crate::engine::Report;
-use crate::model::{Alert, HashedMap, LabelSet, Receipt, Timestamp, hash_labels, statepb};
+use crate::model::{Alert, HashedMap, LabelSet, Receipt, Run, Timestamp, hash_labels, statepb};
 
 /// An event to record.
 #[derive(Debug, Clone)]
@@ -69,11 +70,29 @@ impl HistoryEvent {
     }
 }
 
+/// What a client says that it is. Anyone can say so, so it grants no rights.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum PushKind {
+    /// A rule engine, a script or another tocsin.
+    #[default]
+    Sender,
+    /// `tocsin alert-on-failure`
+    Job,
+    /// `tocsin alert expire`
+    Expire,
+    /// Another of tocsin's commands.
+    Command,
+}
+
 /// The origin of a pushed batch of alerts.
 #[derive(Debug, Default)]
 pub struct PushOrigin {
     /// The client's address and `User-Agent`.
     pub(crate) sender: Arc<str>,
+    pub(crate) kind: PushKind,
+    pub(crate) pusher: Pusher,
+    /// The run whose result a job pushes, if its wrapper says.
+    pub(crate) run: Option<Run>,
     /// Whether the request waited in a socket, and the client has given up on it.
     pub(crate) is_abandoned: bool,
     pub(crate) is_over_socket: bool,
@@ -85,6 +104,11 @@ impl PushOrigin {
     #[must_use]
     pub fn from_sender(sender: &str) -> Self {
         Self { sender: sender.into(), ..Self::default() }
+    }
+
+    /// For the alerts that tocsin raises. They count as root's, which no outside user can be.
+    pub(crate) fn own() -> Self {
+        Self { pusher: Pusher::Member(0), ..Self::from_sender("tocsin itself") }
     }
 
     /// Records an alert's labels before and after external labels and relabelling.

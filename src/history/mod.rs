@@ -19,6 +19,7 @@ mod write;
 mod zone;
 
 pub use error::HistoryError;
+pub(crate) use event::PushKind;
 pub use event::{HistoryEvent, PushOrigin};
 pub use format::file::{recorded_until, unreadable_files};
 pub use format::texts::{AlertContent, Origin};

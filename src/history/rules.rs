@@ -11,7 +11,9 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::records::Escalation;
 use crate::config::alertmanager::{Located, RouteConfig};
-use crate::config::{AlertmanagerConfig, AlertmanagerFile, Config, ConfigHash, FileKind, Position};
+use crate::config::{
+    AlertmanagerConfig, AlertmanagerFile, Config, ConfigHash, FileKind, Position, TENANT_RULE,
+};
 use crate::engine::{Plan, PlanDefinition};
 use crate::model::{LabelSet, Matchers, Relabelled, relabel};
 
@@ -28,6 +30,11 @@ pub struct Rule {
 static UNKNOWN: Rule = Rule { text: String::new(), file: String::new(), line: 0 };
 
 impl Rule {
+    /// Returns true if it has kept an alert from another tenant's entry.
+    pub(crate) fn selects_tenant(&self) -> bool {
+        self.text == TENANT_RULE
+    }
+
     /// The text of the root route.
     pub const ROOT_ROUTE: &str = "default";
 

@@ -39,6 +39,7 @@ mod quote;
 )]
 mod regex;
 mod relabel;
+mod run;
 mod silence;
 mod size;
 #[cfg_attr(
@@ -74,6 +75,7 @@ pub use self::escalation::{EscalateWhen, Escalation};
 pub use self::fingerprint::Fingerprint;
 pub use self::group_by::GroupBy;
 pub use self::hashed::{HashedMap, hash_labels};
+pub(crate) use self::json::PostedAlert;
 pub use self::json::{
     AlertStatus, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
     GettableAlert, GettableSilence, MAX_ESCAPE_BYTES, PeerStatus, PostableAlert, PostableMatcher,
@@ -113,6 +115,7 @@ pub use self::relabel::{
     NameValidation, RelabelAction, RelabelConfig, RelabelError, RelabelRule, Relabelled, relabel,
     relabel_builder, relabel_for_entry,
 };
+pub use self::run::Run;
 pub use self::silence::{ACKNOWLEDGEMENT, Silence, SilenceState};
 pub use self::size::parse_size;
 pub use self::statepb::{clusterpb, nflogpb, silencepb};

@@ -39,7 +39,7 @@ pub use self::listen::{
     ActiveRequest, Activity, ClientSocket, Connection, ConnectionLimit, ListenAddress, Listener,
     Peer, SocketOptions, systemd_listeners,
 };
-pub(crate) use self::listen::{group_id, group_name, is_in_group};
+pub(crate) use self::listen::{group_id, group_name, is_in_group, unmapped_user};
 pub use self::peer_tls::PeerTls;
 pub use self::redact::Redactor;
 pub(crate) use self::reread::Rereader;

@@ -118,7 +118,7 @@ pub(crate) async fn serve_on(
     let web =
         Arc::new(WebConfig::load(options.web_config_file.as_deref()).context("--web.config.file")?);
     let members = (!is_standalone).then(|| Members::new(options.socket_group.as_deref()));
-    let members = members.transpose().context("--web.socket-group")?;
+    let members = members.transpose().context("--web.socket-group")?.map(Arc::new);
     let external_url = external_url(&options, &listeners);
     let registry = Registry::new();
     let addresses = Vec::from_iter(listeners.iter().filter_map(Listener::local_addr));
@@ -133,9 +133,15 @@ pub(crate) async fn serve_on(
     let mut config = api_config(&options, &daemon, check_handle, members, &external_url, registry)?;
     if let Some(address) = spool {
         let (daemon, metrics) = (Arc::clone(&config.daemon), config.metrics.clone());
-        SpoolTask { address, daemon, metrics, web: Arc::clone(&web) }
-            .start(&mut config.intake, stop_serving.clone())
-            .context("cannot start the spool's thread")?;
+        SpoolTask {
+            address,
+            daemon,
+            members: config.members.clone(),
+            metrics,
+            web: Arc::clone(&web),
+        }
+        .start(&mut config.intake, stop_serving.clone())
+        .context("cannot start the spool's thread")?;
     }
 
     let api = Arc::new(Api::new(config));
@@ -167,7 +173,7 @@ fn api_config(
     options: &Options,
     daemon: &Daemon,
     check: Arc<CheckHandle>,
-    members: Option<Members>,
+    members: Option<Arc<Members>>,
     external_url: &str,
     registry: Registry,
 ) -> anyhow::Result<ApiConfig> {

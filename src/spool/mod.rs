@@ -6,10 +6,12 @@
 //!
 //! The wrapper locks its file, and deletes it once its own push is accepted. The kernel releases the
 //! lock however the wrapper dies. tocsin takes the files that it can lock, oldest result first.
+//! Each result says when its run began and ended, and `boots` orders the runs of different boots.
 //!
 //! The directory belongs to tocsin's user, and has mode 3733. So a user can add a file, but can
 //! neither list the random names nor remove another user's file.
 
+mod boots;
 mod reader;
 mod result;
 mod status;
@@ -20,8 +22,9 @@ use std::path::Path;
 
 use url::Host;
 
+pub(crate) use self::boots::{BOOT, uptime};
 pub(crate) use self::reader::{Content, Reader, SpoolError};
-pub(crate) use self::result::{RESOLVE_MARGIN, is_job, restored_end};
+pub(crate) use self::result::{FIRING_DURATION, JobResult, RESOLVE_MARGIN, Stamp, restore_times};
 pub(crate) use self::status::Status;
 pub(crate) use self::writer::{RunFile, Unsynced};
 use crate::model::Endpoint;

@@ -5,7 +5,6 @@ use std::collections::{HashMap, HashSet};
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, Metadata, Permissions, TryLockError};
 use std::io::{self, ErrorKind, Read as _};
-use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,9 +13,9 @@ use rustix::fs::{Access, Mode, OFlags, access};
 use rustix::io::Errno;
 use rustix::process::geteuid;
 
-use super::result::time_of;
-use super::{DIRECTORY, MAX_FILE_BYTES, MAX_RUNS_PER_USER};
-use crate::model::{Timestamp, decode_alerts};
+use super::boots::{BOOT, Boots};
+use super::{DIRECTORY, MAX_FILE_BYTES, MAX_RUNS_PER_USER, Stamp};
+use crate::model::{Run, Timestamp};
 
 const MODE_FOR_ALL: u32 = 0o3733;
 const MODE_FOR_GROUP: u32 = 0o3730;
@@ -59,11 +58,27 @@ pub(crate) struct Entry {
 #[derive(Debug)]
 pub(crate) enum Content {
     /// The run's result, as the body of a push.
-    Result { at: Timestamp, body: Vec<u8> },
+    Result { stamp: Stamp, body: Vec<u8> },
     /// Why the file is no run.
     Invalid(String),
     /// Its wrapper is running, or has removed it.
     NotReady,
+}
+
+/// The order in which results are taken.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Order {
+    WallClock(Timestamp),
+    Uptime { rank: Option<usize>, boot: u64, at: u64 },
+}
+
+impl Order {
+    fn of(stamp: &Stamp, boots: &Boots) -> Self {
+        let Some(Run { boot, began, ended, .. }) = stamp.run else {
+            return Self::WallClock(stamp.at);
+        };
+        Self::Uptime { rank: boots.rank(boot), boot, at: ended.unwrap_or(began) }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -91,7 +106,8 @@ impl Reader {
 
         let mut entries = Vec::new();
         let mut counts = HashMap::<u32, usize>::new();
-        for name in names {
+        let mut boots = Boots::default();
+        for name in names.into_iter().filter(|name| !boots.add(name)) {
             let Ok(metadata) = fs::symlink_metadata(path_of(&name)) else { continue };
             let mut entry = Entry { name, uid: metadata.uid(), is_over_limit: false };
             if metadata.is_file() && metadata.len() == 0 {
@@ -101,18 +117,22 @@ impl Reader {
                 continue;
             }
 
-            let at = match entry.read()? {
+            let stamp = match entry.read()? {
                 Content::NotReady => continue,
                 Content::Invalid(_) => None,
-                Content::Result { at, .. } => Some(at),
+                Content::Result { stamp, .. } => Some(stamp),
             };
             let count = counts.entry(entry.uid).or_default();
-            *count += usize::from(at.is_some());
+            *count += usize::from(stamp.is_some());
             entry.is_over_limit = *count > MAX_RUNS_PER_USER;
-            entries.push((at, entry));
+            entries.push((stamp, entry));
         }
 
-        entries.sort_by_key(|(at, _)| *at);
+        let mut runs = entries.iter().filter_map(|(stamp, _)| stamp.as_ref()?.run);
+        if runs.all(|run| Some(run.boot) == *BOOT) {
+            boots.forget_earlier();
+        }
+        entries.sort_by_cached_key(|(stamp, _)| stamp.map(|it| Order::of(&it, &boots)));
         Ok(entries.into_iter().map(|(_, entry)| entry).collect())
     }
 
@@ -158,9 +178,10 @@ impl Entry {
         if metadata.nlink() == 0 {
             return Ok(Content::NotReady);
         }
-        let is_named_for_owner =
-            self.name.as_bytes().starts_with(format!("{}-", metadata.uid()).as_bytes());
-        if !metadata.is_file() || metadata.nlink() > 1 || !is_named_for_owner {
+        // The name starts with the wrapper's UID, which in a user namespace is not the owner's.
+        let prefix = self.name.to_str().and_then(|name| name.split_once('-'));
+        let has_uid = prefix.is_some_and(|(uid, _)| uid.parse::<u32>().is_ok());
+        if !metadata.is_file() || metadata.nlink() > 1 || metadata.uid() != self.uid || !has_uid {
             return invalid("alert-on-failure did not create it");
         }
 
@@ -175,11 +196,9 @@ impl Entry {
 
 /// A power cut or a full disk can tear the last line. The line before it then counts.
 fn last_result(bytes: &[u8]) -> Option<Content> {
-    bytes.rsplit(|byte| *byte == b'\n').find_map(|line| {
-        let alerts = decode_alerts(line).ok()?;
-        let [alert] = &alerts[..] else { return None };
-        Some(Content::Result { at: time_of(alert.starts_at, alert.ends_at)?, body: line.to_vec() })
-    })
+    bytes
+        .rsplit(|byte| *byte == b'\n')
+        .find_map(|line| Some(Content::Result { stamp: Stamp::of(line)?, body: line.to_vec() }))
 }
 
 fn prepare_directory(mode: u32) -> Result<(), SpoolError> {

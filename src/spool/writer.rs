@@ -9,8 +9,7 @@ use std::sync::Arc;
 use rustix::process::geteuid;
 use uuid::Uuid;
 
-use super::{DIRECTORY, MAX_FILE_BYTES, MAX_RUNS_PER_USER};
-use crate::model::PostableAlert;
+use super::{DIRECTORY, JobResult, MAX_FILE_BYTES, MAX_RUNS_PER_USER, boots};
 
 /// tocsin reads the file through the group that it inherits from the directory.
 const FILE_MODE: u32 = 0o640;
@@ -39,9 +38,10 @@ impl Unsynced {
 
 impl RunFile {
     /// Creates the file with the alert that counts if no other follows.
-    pub(crate) fn create(unfinished: &PostableAlert) -> io::Result<(Self, Unsynced)> {
+    pub(crate) fn create(unfinished: &JobResult) -> io::Result<(Self, Unsynced)> {
         let uid = geteuid().as_raw();
         let ticket = take_ticket(uid)?;
+        boots::register();
         let name = format!("{uid}-{}", Uuid::new_v4().simple());
         let file = create_new(&Path::new(DIRECTORY).join(&name))
             .inspect_err(|_| drop(fs::remove_file(&ticket)))?;
@@ -67,7 +67,7 @@ impl RunFile {
     }
 
     /// Makes `alert` the run's result.
-    pub(crate) fn append(&self, alert: &PostableAlert) -> io::Result<Unsynced> {
+    pub(crate) fn append(&self, alert: &JobResult) -> io::Result<Unsynced> {
         let mut line = serde_json::to_vec(&[alert])?;
         line.push(b'\n');
         if line.len() > MAX_LINE_BYTES {

@@ -2,18 +2,23 @@
 //!
 //! Every local user can connect to the port, including a web server that has been broken into. Such
 //! an *outside user* may push, because jobs run as any user. But it must not read other users'
-//! alerts, or create a silence that tocsin hands to Alertmanager with its own credentials.
+//! alerts, or create a silence that tocsin hands to Alertmanager with its own credentials. Nor may its push
+//! end another user's alert, which the engine decides.
 //!
 //! A website can reach the port too, through a member's browser, if it points its own name at
 //! 127.0.0.1 (DNS rebinding). So a request with a foreign `Host` also counts as an outside user's.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use super::route::Route;
 use crate::api::v1::operations::is_verbose;
-use crate::net::{NetError, Rereader, group_id, group_name, is_in_group};
+use crate::engine::Pusher;
+use crate::net::{NetError, Rereader, group_id, group_name, is_in_group, unmapped_user};
 
 const ROOT: u32 = 0;
+/// A push waits no longer for the ID of its user.
+const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The two ends of a connection to a loopback listener.
 #[derive(Debug, Clone, Copy)]
@@ -28,6 +33,8 @@ pub struct Members {
     user: u32,
     group: u32,
     group_name: String,
+    /// In a user namespace, the ID as which every unmapped user appears.
+    unmapped: Option<u32>,
     rereader: Rereader,
 }
 
@@ -54,6 +61,7 @@ impl Members {
             user: rustix::process::geteuid().as_raw(),
             group,
             group_name: group_name(group),
+            unmapped: unmapped_user(),
             rereader: Rereader::default(),
         })
     }
@@ -63,6 +71,10 @@ impl Members {
         let name = &self.group_name;
         let who = match owner(connection).await {
             Ok(user) if self.includes(user).await => return None,
+            Ok(user) if Some(user) == self.unmapped => format!(
+                "In tocsin's user namespace, user {user} may be any user of the host. Use its Unix \
+                 socket, or a login."
+            ),
             Ok(_) if self.group == 0 => "To let others in, set --web.socket-group.".to_owned(),
             Ok(user) => {
                 format!("User {user} is not in it. To join it, run: sudo usermod -aG {name} USER")
@@ -76,11 +88,24 @@ impl Members {
         Some(format!("Only root, tocsin's user and the group {name} may do this. {who}"))
     }
 
+    /// Who pushes over this connection.
+    pub(crate) async fn identify(&self, connection: Loopback) -> Pusher {
+        match tokio::time::timeout(IDENTIFY_TIMEOUT, owner(connection)).await {
+            Ok(Ok(user)) => self.pusher(user).await,
+            Ok(Err(_)) | Err(_) => Pusher::Unidentified,
+        }
+    }
+
+    pub(crate) async fn pusher(&self, user: u32) -> Pusher {
+        if self.includes(user).await { Pusher::Member(user) } else { Pusher::Outside(user) }
+    }
+
     /// Reads the files each time, so that a change of the group applies at once.
     async fn includes(&self, user: u32) -> bool {
         let group = self.group;
         let is_listed = self.rereader.run("/etc/group", move || is_in_group(user, group));
-        user == ROOT || user == self.user || is_listed.await == Some(true)
+        Some(user) != self.unmapped
+            && (user == ROOT || user == self.user || is_listed.await == Some(true))
     }
 }
 

@@ -19,19 +19,22 @@ use crate::api::http::body::IncomingBody;
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::metrics::ApiMetrics;
-use crate::check::CheckHandle;
-use crate::config::{IntakeRules, TENANT_LABEL};
-use crate::daemon::{Handle, PushOutcome, clock, is_alert_expire};
+use crate::check::{CheckHandle, Tenant};
+use crate::config::{IntakeRules, set_tenant};
+use crate::daemon::{Handle, PushOutcome, clock, push_kind};
+use crate::engine::Pusher;
 use crate::forward::{leads_through, tocsin_path};
-use crate::history::PushOrigin;
+use crate::history::{PushKind, PushOrigin};
 use crate::model::{
-    Alert, LabelSet, LabelSetBuilder, MatcherMode, RequestError, Timestamp, decode_alerts,
-    format_label_set,
+    Alert, LabelSet, MatcherMode, RequestError, Run, Timestamp, decode_alerts, format_label_set,
 };
 use crate::net::Peer;
 use crate::net::blocking::run_sized;
-use crate::spool::{is_job, restored_end};
+use crate::spool::{Stamp, restore_times};
 use crate::views::explain::RelabelDrops;
+
+const REFUSED: &str = "another user fired this alert, and a user outside tocsin's group cannot end or \
+                       shorten it. Root or a member can, with `tocsin alert expire`";
 
 #[derive(Clone)]
 pub struct Intake {
@@ -51,8 +54,17 @@ struct Push<'a> {
     daemon: &'a Handle,
     metrics: &'a ApiMetrics,
     client: &'a str,
+    kind: PushKind,
+    pusher: Pusher,
     /// See `Tenants::tenant_of`.
-    tenant: Option<&'a str>,
+    tenant: Option<&'a Tenant>,
+}
+
+impl<'a> Push<'a> {
+    fn spooled(daemon: &'a Handle, metrics: &'a ApiMetrics, client: &'a str) -> Self {
+        let (api, kind, pusher) = (PushApi::V2, PushKind::Job, Pusher::Unidentified);
+        Self { api, daemon, metrics, client, kind, pusher, tenant: None }
+    }
 }
 
 impl Intake {
@@ -93,14 +105,16 @@ impl Intake {
         request: Request<impl IncomingBody>,
     ) -> Response {
         let client = sender(&request);
-        let push = Push { api, daemon, metrics, client: &client, tenant: None };
+        let pusher = request.extensions().get().copied().unwrap_or_default();
+        let kind = kind_of(&request, pusher);
+        let push = Push { api, daemon, metrics, client: &client, kind, pusher, tenant: None };
         let path = tocsin_path(request.headers());
         let not_acceptable = response::check_accept(request.headers());
         let waited = request.extensions().get::<Arc<Waited>>().cloned();
-        let turns = self.turns.as_ref().filter(|_| is_job(&client));
+        let turns = self.turns.as_ref().filter(|_| kind == PushKind::Job);
         let turn = turns.map(|turns| turns.of(&request, daemon));
         let is_over_socket = matches!(request.extensions().get::<Peer>(), Some(Peer::Unix { .. }));
-        let tenant = self.check.tenants.tenant_of(daemon, request.headers()).await;
+        let tenant = self.check.tenants.tenant_of(daemon, request.headers());
 
         let body = match limits.read(request).await {
             Ok(body) => body,
@@ -123,7 +137,7 @@ impl Intake {
         }
 
         let push = match &tenant {
-            Ok(tenant) => Push { tenant: tenant.as_deref(), ..push },
+            Ok(tenant) => Push { tenant: tenant.as_ref(), ..push },
             Err(error) => return self.reject_tenant(push, &error.to_string(), body.as_ref()),
         };
         let mut batch = match self.decode(push, body.as_ref()) {
@@ -143,7 +157,7 @@ impl Intake {
         // journal.
         drop(body);
         if let Some(turn) = turn
-            && let Err((status, reason)) = turn.wait().await
+            && let Err((status, reason)) = turn.wait(batch.job).await
         {
             return api.error(status, reason);
         }
@@ -156,20 +170,34 @@ impl Intake {
         daemon: &Handle,
         metrics: &ApiMetrics,
         client: &str,
-        body: Result<Vec<u8>, String>,
+        pusher: Pusher,
+        (body, run): (&[u8], Option<Run>),
     ) -> bool {
-        let push = Push { api: PushApi::V2, daemon, metrics, client, tenant: None };
-        match body.and_then(|body| self.decode(push, &body).map_err(|error| error.message)) {
-            Ok(batch) => {
+        let push = Push { pusher, ..Push::spooled(daemon, metrics, client) };
+        match self.decode(push, body) {
+            Ok(mut batch) => {
+                batch.push.run = run;
                 let response = self.store(push, batch, Arc::default()).await;
                 response.status() != StatusCode::SERVICE_UNAVAILABLE
             }
-            Err(reason) => {
-                let reason = format!("discarded a file in the spool: {reason}");
-                self.record(push, Rejection::of_request(StatusCode::BAD_REQUEST, &reason, &[]));
+            Err(error) => {
+                self.discard_spooled(daemon, metrics, client, &error.message);
                 true
             }
         }
+    }
+
+    /// Reports a file of the spool that is no job's result.
+    pub(super) fn discard_spooled(
+        &self,
+        daemon: &Handle,
+        metrics: &ApiMetrics,
+        client: &str,
+        reason: &str,
+    ) {
+        let reason = format!("discarded a file in the spool: {reason}");
+        let rejection = Rejection::of_request(StatusCode::BAD_REQUEST, &reason, &[]);
+        self.record(Push::spooled(daemon, metrics, client), rejection);
     }
 
     /// Also records the alerts that relabeling drops.
@@ -205,15 +233,26 @@ impl Intake {
             self.record(push, Rejection::of_request(status, "the alert store is full", &[]));
         }
 
-        let errors: Vec<String> = batch.invalid.iter().map(|(_, error)| error.clone()).collect();
+        let mut invalid = batch.invalid;
+        let mut errors: Vec<String> = invalid.iter().map(|(_, error)| error.clone()).collect();
+        if let PushOutcome::Refused(refused) = &pushed {
+            let name = |labels: &LabelSet| labels.get("alertname").unwrap_or_default().to_owned();
+            errors.extend(refused.iter().map(|labels| format!("{:.100}: {REFUSED}", name(labels))));
+            invalid.extend(refused.iter().map(|labels| (labels.clone(), REFUSED.to_owned())));
+        }
+
+        let doubt = push.tenant.and_then(Tenant::doubt);
         let (status, response) = match (api, &pushed, batch.first_unlabeled) {
+            (_, PushOutcome::Accepted, _) if let Some(doubt) = doubt => {
+                (StatusCode::BAD_REQUEST, api.error(StatusCode::SERVICE_UNAVAILABLE, doubt))
+            }
             (PushApi::V2, PushOutcome::Accepted, Some(index)) => {
                 let error = RequestError::required(&format!("{index}.labels"));
                 (StatusCode::UNPROCESSABLE_ENTITY, api.undecodable(&error))
             }
             _ => (StatusCode::BAD_REQUEST, api.response(pushed, &errors)),
         };
-        self.record(push, Rejection::of_alerts(status, batch.invalid));
+        self.record(push, Rejection::of_alerts(status, invalid));
         response
     }
 
@@ -248,6 +287,15 @@ fn reject_loop(api: PushApi, metrics: &ApiMetrics, path: &str) -> Response {
     api.error(StatusCode::LOOP_DETECTED, message)
 }
 
+fn kind_of<B>(request: &Request<B>, pusher: Pusher) -> PushKind {
+    let agent = request.headers().get(USER_AGENT).and_then(|agent| agent.to_str().ok());
+    match (push_kind(agent.unwrap_or_default()), pusher) {
+        // It would skip the relabeling, and withdraw a late page.
+        (PushKind::Expire, Pusher::Outside(_)) => PushKind::Command,
+        (kind, _) => kind,
+    }
+}
+
 fn sender<B>(request: &Request<B>) -> String {
     describe_client(request.headers().get(USER_AGENT), request.extensions().get())
 }
@@ -266,6 +314,8 @@ pub(crate) fn describe_client(agent: Option<&HeaderValue>, peer: Option<&Peer>) 
 /// The alerts of one request, after validation and relabelling.
 struct Batch {
     push: PushOrigin,
+    /// See `Stamp::job`.
+    job: Option<u64>,
     alerts: Vec<Alert>,
     /// The labels of each dropped alert, with the index of the rule that dropped it.
     dropped: Vec<(LabelSet, usize)>,
@@ -283,11 +333,15 @@ fn accept(
     drops: &RelabelDrops,
     now: Timestamp,
 ) -> Result<Batch, RequestError> {
-    let Push { api, daemon, metrics, client, tenant } = push;
+    let Push { api, daemon, metrics, client, kind, pusher, tenant } = push;
     let posted = decode_alerts(body)?;
+    let stamp = if kind == PushKind::Job { Stamp::of(body) } else { None };
+    let mut origin = PushOrigin::from_sender(client);
+    (origin.kind, origin.pusher, origin.run) = (kind, pusher, stamp.and_then(|it| it.run));
 
     let mut batch = Batch {
-        push: PushOrigin::from_sender(client),
+        push: origin,
+        job: stamp.map(|it| it.job),
         alerts: Vec::with_capacity(posted.len()),
         dropped: Vec::new(),
         invalid: Vec::new(),
@@ -295,13 +349,12 @@ fn accept(
     };
     let resolve_timeout = daemon.resolve_timeout();
     // `alert expire` pushes stored labels. Relabelling them again could drop or rename the resolve.
-    let is_relabelled = is_alert_expire(client);
-    let is_from_job = is_job(client);
+    let is_relabelled = kind == PushKind::Expire;
     let mut firing = 0;
     let mut resolved = 0;
     for mut posted in posted {
-        if is_from_job && posted.starts_at.is_none() {
-            posted.ends_at = posted.ends_at.map(|end| restored_end(end, now));
+        if kind == PushKind::Job {
+            restore_times(&mut posted, now);
         }
         if posted.is_firing_at(now) {
             firing += 1;
@@ -320,7 +373,7 @@ fn accept(
         let dropped_by = if is_relabelled { None } else { rules.relabel(&mut alert.labels) };
         match dropped_by {
             None => {
-                set_tenant(&mut alert.labels, tenant);
+                set_tenant(&mut alert.labels, tenant.map(Tenant::name));
                 batch.push.relabelled(before, &alert.labels);
                 batch.alerts.push(alert);
             }
@@ -339,13 +392,4 @@ fn accept(
     }
     metrics.count_received(api.name(), firing, resolved, batch.invalid.len() as u64);
     Ok(batch)
-}
-
-/// This follows relabelling, which could otherwise remove the label or name another tenant.
-fn set_tenant(labels: &mut LabelSet, tenant: Option<&str>) {
-    if let Some(tenant) = tenant {
-        let mut builder = LabelSetBuilder::new(labels);
-        builder.set(TENANT_LABEL, tenant);
-        *labels = builder.build();
-    }
 }

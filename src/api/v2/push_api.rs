@@ -25,7 +25,7 @@ impl PushApi {
         }
     }
 
-    /// The response to a push. `invalid` has the error of each alert that failed validation.
+    /// The response to a push. `invalid` has the error of each alert that is invalid or refused.
     pub fn response(self, pushed: PushOutcome, invalid: &[String]) -> Response {
         let retry_later = |message: &str, seconds: &'static str| {
             let response = self.error(StatusCode::SERVICE_UNAVAILABLE, message);
@@ -45,7 +45,7 @@ impl PushApi {
                  resend their current state",
                 "1",
             ),
-            PushOutcome::Accepted => match (self, invalid) {
+            PushOutcome::Accepted | PushOutcome::Refused(_) => match (self, invalid) {
                 (Self::V1, []) => response::json(StatusCode::OK, r#"{"status":"success"}"#),
                 (Self::V2, []) => response::empty(StatusCode::OK),
                 (Self::V1, _) => self.error(StatusCode::BAD_REQUEST, &invalid.join("; ")),
@@ -85,7 +85,7 @@ mod tests {
     fn a_push_that_was_not_stored_must_be_retried_even_if_it_has_an_invalid_alert() {
         for api in [PushApi::V1, PushApi::V2] {
             for pushed in [PushOutcome::Full(1), PushOutcome::Stopping, PushOutcome::Stale] {
-                let response = api.response(pushed, &["no labels".to_owned()]);
+                let response = api.response(pushed.clone(), &["no labels".to_owned()]);
                 assert_eq!(response.status(), 503, "{api:?}, {pushed:?}");
                 assert!(response.headers().contains_key(RETRY_AFTER));
             }

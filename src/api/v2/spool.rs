@@ -2,11 +2,13 @@
 //!
 //! Suppose that a job failed while tocsin was down, and its next run succeeds right after the
 //! startup. If that push overtook the file, the alert would fire until the run after. So a job's
-//! push waits until the spool has been taken.
+//! push waits until the spool has been taken. A result that the store has no room for stays, and
+//! holds up only the later results of its own job.
 //!
 //! A push can also be the older one, if it waited in systemd's socket. So it names its file, and is
 //! rejected if that file has been taken.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, thread};
@@ -17,10 +19,12 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::intake::Intake;
+use crate::api::http::access::Members;
 use crate::api::http::query::Query;
 use crate::api::http::web_config::WebConfig;
 use crate::api::metrics::ApiMetrics;
 use crate::daemon::{Handle, JOB_USER_AGENT, clock};
+use crate::engine::Pusher;
 use crate::net::Peer;
 use crate::spool::{Content, DIRECTORY, DefaultAddress, RUN_PARAMETER, Reader, SpoolError};
 
@@ -39,6 +43,8 @@ const BEHIND: Refusal =
 struct WaitingPush {
     /// The name of its file.
     run: Option<String>,
+    /// See `Stamp::job`.
+    job: Option<u64>,
     reply: oneshot::Sender<Result<(), Refusal>>,
 }
 
@@ -68,13 +74,13 @@ pub(super) struct Turn {
 }
 
 impl Turn {
-    /// Returns once the earlier results have been accepted.
-    pub(super) async fn wait(self) -> Result<(), Refusal> {
+    /// Returns once the job's earlier results have been accepted.
+    pub(super) async fn wait(self, job: Option<u64>) -> Result<(), Refusal> {
         let Self { queue, run } = self;
         let has_file = run.is_some();
         let turn = async {
             let (reply, response) = oneshot::channel();
-            drop(queue.send(WaitingPush { run, reply }).await);
+            drop(queue.send(WaitingPush { run, job, reply }).await);
             response.await.unwrap_or(Err(BEHIND))
         };
         if has_file {
@@ -87,17 +93,12 @@ impl Turn {
     }
 }
 
-/// How far a scan got.
-enum Progress {
-    Complete,
-    /// Results are left, and no later one may overtake them.
-    Interrupted,
-}
-
 /// It has a thread of its own, because it blocks on the disk.
 pub(crate) struct SpoolTask {
     pub(crate) address: DefaultAddress,
     pub(crate) daemon: Arc<Handle>,
+    /// `None` in standalone mode.
+    pub(crate) members: Option<Arc<Members>>,
     pub(crate) metrics: ApiMetrics,
     pub(crate) web: Arc<WebConfig>,
 }
@@ -121,13 +122,14 @@ impl SpoolTask {
             let taken = self.take_all(intake, &mut reader).await;
             self.daemon.spool().record(taken.as_ref().err());
 
-            for WaitingPush { run, reply } in waiting.drain(..) {
+            for WaitingPush { run, job, reply } in waiting.drain(..) {
                 let is_taken = || run.as_ref().is_some_and(|run| !reader.is_waiting(run));
-                let _gone = reply.send(match taken {
-                    Ok(Progress::Interrupted) | Err(SpoolError::Exhausted(_)) => Err(BEHIND),
-                    Ok(Progress::Complete) if is_taken() => Err(TAKEN),
+                let _gone = reply.send(match &taken {
+                    Ok(held) if job.is_some_and(|job| held.contains(&job)) => Err(BEHIND),
+                    Err(SpoolError::Exhausted(_)) => Err(BEHIND),
+                    Ok(_) if is_taken() => Err(TAKEN),
                     // An unusable spool must not cost the push too.
-                    Ok(Progress::Complete) | Err(_) => Ok(()),
+                    Ok(_) | Err(_) => Ok(()),
                 });
             }
             let next = pushes.recv_many(&mut waiting, MAX_WAITING_PUSHES);
@@ -135,24 +137,44 @@ impl SpoolTask {
         }
     }
 
-    /// Each file is removed before the next is accepted. So a crash can repeat only a job's latest
-    /// result, which changes nothing.
-    async fn take_all(&self, intake: &Intake, reader: &mut Reader) -> Result<Progress, SpoolError> {
-        let Self { address, daemon, metrics, web } = self;
+    /// Returns the jobs whose results are left. Each file is removed before the next is accepted. So
+    /// a crash can repeat only a job's latest result, which changes nothing.
+    async fn take_all(
+        &self,
+        intake: &Intake,
+        reader: &mut Reader,
+    ) -> Result<HashSet<u64>, SpoolError> {
+        let Self { address, daemon, metrics, web, .. } = self;
         let is_open_to_all = *address == DefaultAddress::Port && !web.requires_login().await;
 
+        let mut held = HashSet::new();
         for entry in reader.scan(is_open_to_all, clock::now())? {
             let client = format!("{JOB_USER_AGENT} at {DIRECTORY}, UID {}", entry.uid);
-            let body = match entry.read()? {
+            match entry.read()? {
                 Content::NotReady => continue,
-                Content::Invalid(reason) => Err(reason),
-                Content::Result { body, .. } => Ok(body),
-            };
-            if !intake.post_spooled(daemon, metrics, &client, body).await {
-                return Ok(Progress::Interrupted);
+                Content::Invalid(reason) => {
+                    intake.discard_spooled(daemon, metrics, &client, &reason)
+                }
+                Content::Result { stamp, .. } if held.contains(&stamp.job) => continue,
+                Content::Result { stamp, body } => {
+                    let pusher = self.pusher(entry.uid, is_open_to_all).await;
+                    let result = (&body[..], stamp.ended_run());
+                    if !intake.post_spooled(daemon, metrics, &client, pusher, result).await {
+                        held.insert(stamp.job);
+                        continue;
+                    }
+                }
             }
             reader.remove(&entry);
         }
-        Ok(Progress::Complete)
+        Ok(held)
+    }
+
+    async fn pusher(&self, user: u32, is_open_to_all: bool) -> Pusher {
+        match &self.members {
+            None => Pusher::Unidentified,
+            Some(members) if is_open_to_all => members.pusher(user).await,
+            Some(_) => Pusher::Member(user),
+        }
     }
 }

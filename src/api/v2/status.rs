@@ -13,11 +13,13 @@ pub(crate) fn show(daemon: &Handle) -> Response {
     respond(daemon, &daemon.configuration(), daemon.delivery_status())
 }
 
-/// What a forwarder needs to notice a restart. A YAML comment says why the rest is missing.
+/// What a forwarder needs to notice a restart. `tocsin.configHidden` says why the rest is missing.
 pub(crate) fn without_config(daemon: &Handle, why: &str) -> Response {
     let mut delivery = daemon.delivery_status();
     delivery.integrations.clear();
-    respond(daemon, &format!("# The configuration is hidden. {why}\n"), delivery)
+    let (mut delivery, why) = (json!(delivery), format!("The configuration is hidden. {why}"));
+    delivery["configHidden"] = why.as_str().into();
+    respond(daemon, &format!("# {why}\n"), delivery)
 }
 
 fn respond(daemon: &Handle, config: &str, delivery: impl Serialize) -> Response {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use http::StatusCode;
+use serde::Serialize;
 use tokio::time::Instant;
 
 use crate::cli::amtool::{Amtool, ApiError, ApiV2, annotations, equalities};
@@ -63,7 +64,7 @@ impl Add {
 /// the first error that is retried.
 pub(in crate::cli) async fn post_until(
     client: &ApiV2,
-    alerts: &[PostableAlert],
+    alerts: &[impl Serialize],
     deadline: Instant,
     warn: impl Fn(&ApiError),
 ) -> Result<(), ApiError> {

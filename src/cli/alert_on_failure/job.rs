@@ -29,6 +29,8 @@ pub(super) struct Job {
 pub(super) enum JobError {
     #[error("no command was given. Usage: {}", USAGE)]
     NoCommand,
+    #[error("unknown flag {0}, so the job was not run. Usage: {usage}", usage = USAGE)]
+    UnknownFlag(String),
     #[error("cannot run '{program}': {source}{}", hint(.program, .source))]
     Spawn { program: String, source: io::Error },
     #[error("cannot read the job's exit status: {0}")]
@@ -39,7 +41,7 @@ impl JobError {
     /// The status that a shell reports.
     pub(super) fn exit_code(&self) -> u8 {
         match self {
-            Self::NoCommand => 2,
+            Self::NoCommand | Self::UnknownFlag(_) => 2,
             Self::Spawn { source, .. } if source.kind() == ErrorKind::NotFound => NOT_FOUND,
             Self::Spawn { .. } => CANNOT_RUN,
             Self::Wait(_) => 1,

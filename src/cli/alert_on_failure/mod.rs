@@ -3,12 +3,14 @@
 //! No error here may stop the job or cost its alert. So a step that fails prints a warning, and the
 //! run continues without it.
 
+mod flags;
 mod job;
 mod push;
 mod report;
 mod signals;
 mod spooled;
 mod stderr;
+mod timing;
 
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -17,19 +19,20 @@ use std::time::Duration;
 
 use clap::Args;
 
-use self::job::{Job, JobError, is_label};
+use self::job::{Job, JobError};
 use self::push::Outbox;
 use self::report::{End, Report};
 use self::signals::Signals;
 use self::stderr::{Copier, Tail};
+use self::timing::Timing;
 use crate::model::printable_line;
+use crate::spool::JobResult;
 
 /// How long the alert waits for the stderr of a job that has failed. A process that survives the
 /// job, such as a hung command under `su`, can keep it open forever.
 const STDERR_TIMEOUT: Duration = Duration::from_secs(5);
 
-const INCLUDE_STDERR: &str = "--include-stderr";
-const USAGE: &str = "tocsin alert-on-failure [--include-stderr] ALERTNAME [LABEL=VALUE...] -- \
+const USAGE: &str = "tocsin alert-on-failure [OPTIONS] ALERTNAME [LABEL=VALUE...] -- \
                      [VARIABLE=VALUE...] COMMAND [ARGUMENT...]";
 
 /// Run a cron job, and fire an alert if it fails.
@@ -45,36 +48,24 @@ const USAGE: &str = "tocsin alert-on-failure [--include-stderr] ALERTNAME [LABEL
 /// once.
 ///
 /// The alert goes to 127.0.0.1:9095, and waits in /var/spool/tocsin while tocsin is down. For
-/// another address, set TOCSIN_URL, and put the credentials in TOCSIN_HTTP_CONFIG_FILE.
-#[derive(Debug, Args)]
+/// another address, pass --tocsin.url, and put the credentials in TOCSIN_HTTP_CONFIG_FILE.
+#[derive(Debug, Default, Args)]
 #[command(override_usage = USAGE)]
 pub(super) struct AlertOnFailure {
     /// Add the last 1,000 bytes of the job's stderr to the alert. They must hold no secret.
     #[arg(long)]
     include_stderr: bool,
+    /// URL of the running tocsin: http://HOST:PORT or unix:PATH. Also read from TOCSIN_URL.
+    #[arg(long = "tocsin.url", value_name = "URL")]
+    url: Option<String>,
+    /// The first one before the alert's name.
+    #[arg(skip)]
+    unknown_flag: Option<String>,
     #[arg(value_name = "ARGUMENT", required = true, num_args = 2.., hide = true)]
     arguments: Vec<OsString>,
 }
 
 impl AlertOnFailure {
-    /// Recognizes a command line that runs a job. It must bypass the flag parser, which would drop
-    /// the `--` and interpret the job's flags.
-    pub(super) fn recognize(command_line: &[OsString]) -> Option<Self> {
-        let [_, command, arguments @ ..] = command_line else { return None };
-        if command != "alert-on-failure" {
-            return None;
-        }
-
-        // The flag stands before the name, or among the labels.
-        let flag = arguments.iter().position(|word| word == INCLUDE_STDERR);
-        let flag = flag.filter(|&at| arguments[..at].iter().skip(1).all(|word| is_label(word)));
-        let mut arguments = arguments.to_vec();
-        if let Some(at) = flag {
-            arguments.remove(at);
-        }
-        (arguments.len() > 1).then_some(Self { include_stderr: flag.is_some(), arguments })
-    }
-
     pub(super) fn run(self) -> ExitCode {
         // Catching a signal before the job starts would undo `nohup`. Where the ignored signals are
         // unknown, the job must inherit them first.
@@ -86,15 +77,20 @@ impl AlertOnFailure {
         let job = Job::parse(&self.arguments);
         let (copier, pipe) = self.include_stderr.then(start_copier).flatten().unzip();
         let report = Report::start(&job.labels);
-        let outbox = Outbox::open(&job.name, report.unfinished());
+        let timing = Timing::start(&job.labels);
+        let while_running = |alert| JobResult { alert, run: timing.running() };
+        let outbox =
+            Outbox::open(&job.name, self.url.as_deref(), while_running(report.unfinished()));
         drop(reserved);
 
-        let child = job.spawn(pipe);
+        let known = self.unknown_flag.map_or(Ok(()), |flag| Err(JobError::UnknownFlag(flag)));
+        let child = known.and_then(|()| job.spawn(pipe));
         let mut signals = signals.unwrap_or_else(|| Signals::catch(0));
 
         // SIGKILL may follow a stop signal before the job has ended.
         let tail = copier.as_ref().map(|copier| &copier.tail);
-        let on_stop = |signal| outbox.send(&report.stopping(signal, tail.map(Tail::text)));
+        let on_stop =
+            |signal| outbox.send(&while_running(report.stopping(signal, tail.map(Tail::text))));
         let status = child.and_then(|child| signals.wait(child, on_stop).map_err(JobError::Wait));
 
         let signal = signals.finish();
@@ -102,15 +98,16 @@ impl AlertOnFailure {
             warn(&error.to_string());
             End::Exited(error.exit_code())
         });
-        if end == End::Exited(0) && signal.is_none() {
-            outbox.finish(&report.succeeded());
+        let alert = if end == End::Exited(0) && signal.is_none() {
+            report.succeeded()
         } else {
             let stderr = copier.as_ref().map(|copier| {
                 copier.wait(STDERR_TIMEOUT);
                 copier.tail.text()
             });
-            outbox.finish(&report.failed(end, signal, stderr));
-        }
+            report.failed(end, signal, stderr)
+        };
+        outbox.finish(&JobResult { alert, run: timing.finish() });
 
         // Exiting would kill the surviving processes with SIGPIPE, and lose what a slow reader has
         // not taken yet.

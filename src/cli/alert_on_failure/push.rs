@@ -1,6 +1,5 @@
 //! Hands a job's alerts to tocsin: through the spool if possible, and by a push.
 
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io;
 use std::os::fd::AsFd as _;
@@ -15,8 +14,8 @@ use crate::cli::alert::post_until;
 use crate::cli::amtool::{self, ApiError, ApiV2, http_client_as, split_credentials};
 use crate::cli::with_causes;
 use crate::daemon::{JOB_USER_AGENT, SIDECAR_ADDRESS};
-use crate::model::{Endpoint, PostableAlert, redact_login};
-use crate::spool;
+use crate::model::{Endpoint, redact_login};
+use crate::spool::{self, JobResult};
 
 /// systemd's socket accepts a connection while tocsin is down, so even one attempt needs a limit.
 const SPOOLED_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,9 +33,9 @@ pub(super) struct Outbox<'a> {
 
 impl<'a> Outbox<'a> {
     /// Spools the alert that fires unless another replaces it.
-    pub(super) fn open(job_name: &'a str, unfinished: PostableAlert) -> Self {
-        let mut settings: BTreeMap<String, String> = amtool::from_environment().collect();
-        let url = settings.remove(amtool::ALERTMANAGER_URL);
+    pub(super) fn open(job_name: &'a str, url: Option<&str>, unfinished: JobResult) -> Self {
+        let mut settings = amtool::merge(vec![amtool::from_environment().collect()], url);
+        let url = url.map(str::to_owned).or_else(|| settings.remove(amtool::ALERTMANAGER_URL));
         let url = url.unwrap_or_else(|| format!("http://{SIDECAR_ADDRESS}"));
 
         let has_spool =
@@ -49,12 +48,12 @@ impl<'a> Outbox<'a> {
     }
 
     /// Sends an alert about a job that still runs.
-    pub(super) fn send(&self, alert: &PostableAlert) {
+    pub(super) fn send(&self, alert: &JobResult) {
         self.deliver(alert);
     }
 
-    /// Sends the run's result. Unless tocsin accepts it, the file stays in the spool.
-    pub(super) fn finish(self, alert: &PostableAlert) {
+    /// Sends the run's result. Unless tocsin accepts or refuses it, the file stays in the spool.
+    pub(super) fn finish(self, alert: &JobResult) {
         if self.deliver(alert)
             && let Some(spooled) = &self.spooled
         {
@@ -62,20 +61,26 @@ impl<'a> Outbox<'a> {
         }
     }
 
-    /// Returns true if the server has accepted the alert.
-    fn deliver(&self, alert: &PostableAlert) -> bool {
+    /// Returns true if the server has accepted the alert, or would refuse its file too.
+    fn deliver(&self, alert: &JobResult) -> bool {
         let run = self.spooled.as_ref().and_then(|spooled| spooled.record(alert));
         let Err(error) = self.post(alert, run.as_deref()) else { return true };
 
+        let is_refused = matches!(
+            error.downcast_ref(),
+            Some(ApiError::Refused { status: StatusCode::BAD_REQUEST, payload, .. }) if !payload.is_empty()
+        );
         let (name, url, error) = (self.job_name, redact_login(&self.url), with_causes(&error));
-        let kept = run.map(|_| format!(". The result waits in {}", spool::DIRECTORY));
+        let kept = run
+            .filter(|_| !is_refused)
+            .map(|_| format!(". The result waits in {}", spool::DIRECTORY));
         let kept = kept.unwrap_or_default();
         warn(&format!("could not push {name} to tocsin at {url}: {error}{kept}"));
-        false
+        is_refused
     }
 
     /// `run` is the name of the file that holds the alert.
-    fn post(&self, alert: &PostableAlert, run: Option<&str>) -> anyhow::Result<()> {
+    fn post(&self, alert: &JobResult, run: Option<&str>) -> anyhow::Result<()> {
         check_descriptors()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         runtime.block_on(async {

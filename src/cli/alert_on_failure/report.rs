@@ -12,10 +12,7 @@ use tokio::time::Instant;
 use super::signals;
 use crate::model::{ApiLabelSet, ApiTime, PostableAlert, format_duration, utc};
 use crate::net::clock::now;
-use crate::spool::RESOLVE_MARGIN;
-
-/// Long enough that the alert of a rare job does not time out between runs.
-const FIRING_DURATION: Duration = Duration::from_secs(365 * 24 * 60 * 60);
+use crate::spool::{FIRING_DURATION, RESOLVE_MARGIN};
 
 /// The status of `timeout` after it has stopped its command.
 const TIMED_OUT: u8 = 124;

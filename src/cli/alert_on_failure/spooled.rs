@@ -11,8 +11,7 @@ use std::time::Duration;
 
 use super::warn;
 use crate::journal::with_disk_timeout;
-use crate::model::PostableAlert;
-use crate::spool::{DIRECTORY, RunFile, Unsynced};
+use crate::spool::{DIRECTORY, JobResult, RunFile, Unsynced};
 
 const DISK_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -21,7 +20,7 @@ const DISK_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) struct Spooled(Arc<Mutex<Option<RunFile>>>);
 
 impl Spooled {
-    pub(super) fn create(&self, unfinished: PostableAlert) {
+    pub(super) fn create(&self, unfinished: JobResult) {
         self.step(move |file| match RunFile::create(&unfinished) {
             Ok((created, line)) => {
                 *file = Some(created);
@@ -38,7 +37,7 @@ impl Spooled {
     }
 
     /// Returns the file's name once `alert` is on disk.
-    pub(super) fn record(&self, alert: &PostableAlert) -> Option<String> {
+    pub(super) fn record(&self, alert: &JobResult) -> Option<String> {
         let alert = alert.clone();
         self.step(move |file| {
             let Some(file) = file else { return Ok((None, None)) };

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use url::Url;
 
 use crate::model::{
-    AlertmanagerStatus, Endpoint, GettableAlert, GettableSilence, PostableAlert, PostableSilence,
+    AlertmanagerStatus, Endpoint, GettableAlert, GettableSilence, PostableSilence,
     without_credentials,
 };
 use crate::net::{HttpClient, Request, SendError};
@@ -186,7 +186,7 @@ impl ApiV2 {
     /// A server that rejects some of them still accepts the valid ones.
     pub(in crate::cli) async fn post_alerts(
         &self,
-        alerts: &[PostableAlert],
+        alerts: &[impl Serialize],
     ) -> Result<(), ApiError> {
         self.post_alerts_with(alerts, None).await
     }
@@ -194,7 +194,7 @@ impl ApiV2 {
     /// Like [`Self::post_alerts`], with a query parameter for tocsin. Alertmanager ignores it.
     pub(in crate::cli) async fn post_alerts_with(
         &self,
-        alerts: &[PostableAlert],
+        alerts: &[impl Serialize],
         parameter: Option<(&str, &str)>,
     ) -> Result<(), ApiError> {
         let mut url = self.url(&POST_ALERTS);

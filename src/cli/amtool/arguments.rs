@@ -212,7 +212,7 @@ fn missing_flags(sources: Vec<Settings>, command: &Command, given: &[OsString]) 
 
 /// Merges the sources, of which the first takes precedence. One that names a server gives its
 /// credentials to no other.
-fn merge(sources: Vec<Settings>, given_url: Option<&str>) -> Settings {
+pub(in crate::cli) fn merge(sources: Vec<Settings>, given_url: Option<&str>) -> Settings {
     let mut url = given_url.map(str::to_owned);
     let mut merged = Settings::new();
     for mut source in sources {

@@ -17,7 +17,7 @@ use url::Url;
 
 pub(super) use api_v2::{AlertQuery, ApiError, ApiV2};
 pub(super) use arguments::{
-    ALERTMANAGER_URL, HTTP_CONFIG, from_environment, is_command, normalise,
+    ALERTMANAGER_URL, HTTP_CONFIG, from_environment, is_command, merge, normalise,
 };
 pub(super) use labels::{annotations, equalities, pairs};
 pub(super) use print::{Table, json_line};

@@ -466,9 +466,9 @@ mod tests {
 
     #[test]
     fn an_event_is_one_line() {
-        let event =
-            json!({ "alertname": "Disk\nFull", "outcome": "failed", "reason": "500: no\nmore\n" });
+        let names = json!([{ "name": "Disk\nFull", "count": 1 }]);
+        let event = json!({ "names": names, "outcome": "failed", "reason": "500: no\nmore\n" });
         let row = row(&event);
-        assert_eq!((&*row[3], &*row[5]), ("Disk Full ×null", "FAILED: 500: no more"));
+        assert_eq!((&*row[3], &*row[5]), ("Disk Full ×1", "FAILED: 500: no more"));
     }
 }

@@ -15,10 +15,6 @@ const MAX_LABELS_CHARS: usize = 60;
 pub(super) fn names(entry: &Value) -> String {
     let total = entry["count"].as_u64().unwrap_or_default();
     let shown: Vec<&Value> = list(&entry["names"]).take(MAX_NAMES).collect();
-    if shown.is_empty() {
-        // Servers before 0.3.0 name only the first alert.
-        return counted(&entry["alertname"], &entry["count"]);
-    }
     let mut parts: Vec<String> = shown.iter().map(|alerts| name(alerts, total)).collect();
     let listed: u64 = shown.iter().filter_map(|alerts| alerts["count"].as_u64()).sum();
     parts.extend((listed < total).then(|| format!("and {} more", total - listed)));

@@ -28,12 +28,14 @@ const MAILBOX_CAPACITY: usize = 1024;
 const STATS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The result of a push that is not durable yet.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Default)]
 pub(crate) struct PushResult {
     /// The journal position to wait for; `None` if nothing was accepted.
     pub(crate) position: Option<Position>,
     /// New alerts rejected because the store was full.
     pub(crate) rejected: usize,
+    /// The alerts that the client may not end or shorten.
+    pub(crate) refused: Vec<LabelSet>,
     /// Alerts were dropped, because they may be old, and their rule engine resends them soon.
     pub(crate) is_stale: bool,
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::config::ExpectedAlertConfig;
-use crate::model::{Alert, LabelSet, Matchers, Timestamp, format_duration, utc};
+use crate::config::{ExpectedAlertConfig, TENANT_LABEL};
+use crate::model::{Alert, LabelSet, MatchType, Matchers, Timestamp, format_duration, utc};
 
 /// After a startup or a clock gap, senders get this long to push again.
 const MAX_GRACE: Duration = Duration::from_mins(5);
@@ -238,7 +238,9 @@ fn labels_of(entry: &ExpectedAlertConfig) -> BTreeMap<String, String> {
         ("expected", &entry.name),
         ("severity", "critical"),
     ];
-    let labels = own.into_iter().chain(&entry.labels);
+    let tenant = entry.matchers.iter().filter(|it| it.kind() == MatchType::Equal);
+    let tenant = tenant.map(|it| (it.name(), it.value())).find(|(name, _)| *name == TENANT_LABEL);
+    let labels = own.into_iter().chain(tenant).chain(&entry.labels);
     labels.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 

@@ -7,21 +7,22 @@ use tokio::sync::watch;
 
 use super::Handle;
 use crate::config::IntakeRules;
-use crate::daemon::{COMMAND_USER_AGENT, clock};
+use crate::daemon::clock;
 use crate::engine::{AlertView, DeliveryView, GroupView, Report, StateVersion, StatusView};
-use crate::history::{HistoryEvent, PushOrigin, Rules};
+use crate::history::{HistoryEvent, PushKind, PushOrigin, Rules};
 use crate::model::{Alert, LabelSet, Timestamp, truncate_for_display};
 use crate::notify::{GroupRoute, rendered_route_labels};
-use crate::spool;
 
 /// A push is split into chunks of this size, so that a huge request cannot block the engine.
 /// Prometheus sends at most 256 alerts at a time.
 const MAX_CHUNK_ALERTS: usize = 1_000;
 
 /// The result of a push, once it is on disk or the journal has reported that it cannot write.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PushOutcome {
     Accepted,
+    /// The client may not end or shorten the alerts with these labels. The others were accepted.
+    Refused(Vec<LabelSet>),
     /// The store is full, so this many new alerts were rejected.
     Full(usize),
     /// Nothing was accepted, because the daemon is shutting down.
@@ -63,18 +64,18 @@ impl Handle {
         let path = (!path.is_empty()).then_some(path);
         if let Some(alert) = alerts.first().filter(|_| !push.is_abandoned) {
             // A cron job is a real sender, but does not show that the polled Prometheus pushes.
-            let is_job = spool::is_job(&push.sender);
-            let is_command = push.sender.starts_with(COMMAND_USER_AGENT);
-            if is_command || (is_job && self.prometheus.is_some()) {
-                self.command_pushes.record(alert);
-            } else {
-                self.pushes.record(alert);
-            }
+            let pushes = match push.kind {
+                PushKind::Command | PushKind::Expire => &self.command_pushes,
+                PushKind::Job if self.prometheus.is_some() => &self.command_pushes,
+                PushKind::Job | PushKind::Sender => &self.pushes,
+            };
+            pushes.record(alert);
         }
 
         let push = Arc::new(push);
         let mut last = None;
         let mut rejected = 0;
+        let mut refused = Vec::new();
         let mut is_stale = false;
         for chunk in chunks(alerts) {
             let Some(result) = self.engine.push(chunk, path.clone(), Arc::clone(&push)).await
@@ -84,6 +85,7 @@ impl Handle {
             is_stale |= result.is_stale;
             last = result.position.or(last);
             rejected += result.rejected;
+            refused.extend(result.refused);
         }
 
         if let Some(position) = last {
@@ -92,7 +94,8 @@ impl Handle {
         }
         match rejected {
             0 if is_stale => PushOutcome::Stale,
-            0 => PushOutcome::Accepted,
+            0 if refused.is_empty() => PushOutcome::Accepted,
+            0 => PushOutcome::Refused(refused),
             _ => PushOutcome::Full(rejected),
         }
     }

@@ -142,6 +142,7 @@ impl Handle {
             dropped_targets: dropped.iter().take(MAX_DROPPED).map(ToString::to_string).collect(),
             dropped_target_count: dropped.len(),
             targets_dropped_by: self.targets_dropped_by(),
+            held_entries: self.prepared.borrow().config.tenant_errors().collect(),
             undiscovered,
             forwards: reload.forwards,
             shadow: self.prepared.borrow().is_shadow(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use prometheus::Registry;
 
 use super::wiring::Wiring;
-use crate::config::{Config, Warning};
+use crate::config::{Config, ConfigError, Warning};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::{Options, SIDECAR_ADDRESS, clock};
 
@@ -23,7 +23,7 @@ pub struct CheckedConfig {
 ///
 /// # Errors
 ///
-/// The error that a startup would fail with.
+/// The error that a startup or a reload would fail with.
 pub fn check(options: &Options) -> anyhow::Result<CheckedConfig> {
     let (engine, _commands) = EngineHandle::new();
     let registry = Registry::new();
@@ -32,6 +32,10 @@ pub fn check(options: &Options) -> anyhow::Result<CheckedConfig> {
     let mut wiring =
         Wiring::new(&options, &engine, vec![SIDECAR_ADDRESS], "http://localhost", &registry)?;
     wiring.coordinator.reload(clock::now())?;
+    if let Some(error) = wiring.coordinator.current().tenant_error() {
+        return Err(ConfigError::UnknownTenant(error).into());
+    }
+
     let warnings = wiring.delivery.borrow().warnings.clone();
     Ok(CheckedConfig { config: Arc::clone(wiring.coordinator.current()), warnings })
 }

@@ -102,6 +102,8 @@ pub(crate) struct Queues {
     pub(crate) dropped_target_count: usize,
     /// The relabeling rules that leave an entry without Alertmanagers.
     pub(crate) targets_dropped_by: Vec<String>,
+    /// Each entry whose alerts wait for its tenant's file, with the error.
+    pub(crate) held_entries: Vec<String>,
     /// The changes that are pending for entries without Alertmanagers.
     pub(crate) undiscovered: u64,
     /// Whether Alertmanagers are configured.

@@ -1,7 +1,7 @@
 //! The `RuleEngineSilent` alert about a Watchdog.
 
 use super::watchdog::Watchdog;
-use crate::config::IntakeRules;
+use crate::config::{IntakeRules, TENANT_LABEL};
 use crate::daemon::routing::Routing;
 use crate::engine::{MAX_SILENT_DURATION, RULE_ENGINE_SILENT};
 use crate::model::{Alert, LabelSet, LabelSetBuilder, Timestamp, quote, shell_word};
@@ -19,6 +19,7 @@ impl Labeling<'_> {
     pub(super) fn labels(&self, watchdog: &Watchdog) -> LabelSet {
         let text = watchdog.text();
         let own = [
+            (TENANT_LABEL, watchdog.labels.get(TENANT_LABEL).unwrap_or_default()),
             ("alertname", RULE_ENGINE_SILENT),
             ("rule_engine", watchdog.sender.as_str()),
             ("severity", "critical"),

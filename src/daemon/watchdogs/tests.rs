@@ -134,6 +134,13 @@ fn a_person_ends_the_watch_by_resolving_either_alert() {
 }
 
 #[test]
+fn a_new_tenants_watchdog_does_not_replace_anothers() {
+    let mut run = Run::with(&[&format!("{EU} __tenant__=a")]);
+    run.until(30, &[&format!("{US} __tenant__=b")]);
+    assert_eq!(run.pages, ["21 +eu"]);
+}
+
+#[test]
 fn the_polled_rule_engine_is_not_watched() {
     let mut run = Run::with(&[EU, US]);
     run.watchdogs.set_polled(Some("http://a".into()));

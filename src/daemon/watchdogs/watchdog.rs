@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::stopped::StoppedEngine;
+use crate::config::TENANT_LABEL;
 use crate::engine::{SILENT_AFTER_PERIODS, links_to_rule};
 use crate::model::{Alert, LabelSet, Timestamp, format_label_set};
 
@@ -122,11 +123,13 @@ impl Watchdog {
     }
 
     /// Two Watchdogs that began together, or that ran side by side for a validity, come from two
-    /// rule engines.
+    /// rule engines. So do those of two tenants.
     pub(super) fn may_succeed(&self, old: &Self) -> bool {
         let Self { first_push_at, first_resend_at, last_push_at, validity, .. } = *old;
         let began_at = self.first_push_at;
+        let tenants = self.labels.get(TENANT_LABEL).zip(old.labels.get(TENANT_LABEL));
         (self.is_new && self.counts_as_alive() && old.counts_as_alive())
+            && tenants.is_none_or(|(new, old)| new == old)
             && first_resend_at.unwrap_or(first_push_at + validity) < began_at
             && last_push_at < began_at + validity
     }

@@ -65,6 +65,7 @@ impl Engine {
             if let Some((accepted, _)) =
                 self.accept(alert, stored.path.clone(), None, Capacity::UNLIMITED)
             {
+                self.alerts.set_claims(vec![(accepted.id, stored.claim.clone())]);
                 self.copy_notified(old, stored, accepted.id);
                 merged.alerts += 1;
             }

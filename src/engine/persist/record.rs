@@ -14,6 +14,7 @@
 //! - 15 unreachable: the destination, if a kept event timed out there meanwhile.
 //! - 16 removed: the destination, then its `RemovedOutcome`, as a value.
 //! - 17 late: a `LateStep`, as a value.
+//! - 18 claimed: pairs of an id and its `Claim`, as a value.
 //!
 //! Two kinds wrap other records, and have no time:
 //!
@@ -30,11 +31,12 @@ use super::codec::{
 use super::delivery_record::DeliveryRecord;
 use super::legacy::{v2, v5, v12};
 use super::record_kind::{
-    ALERTS, ATTEMPTED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, LATE, OUTCOMES, REJECTED,
-    REMOVED, RESTARTED, UNREACHABLE, begin_record,
+    ALERTS, ATTEMPTED, CLAIMED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, LATE, OUTCOMES,
+    REJECTED, REMOVED, RESTARTED, UNREACHABLE, begin_record,
 };
 use crate::engine::forwarding::late::state::LateStep;
 use crate::engine::forwarding::ledger::RecordedOutcome;
+use crate::engine::store::claim::Claim;
 use crate::model::lz4::decompress_block;
 use crate::model::{AlertId, Change, ChangeOutcome, Destination, RemovedOutcome, Timestamp};
 
@@ -53,6 +55,7 @@ pub(crate) enum Record {
     Unreachable(Destination),
     Removed(Destination, RemovedOutcome),
     Late(LateStep),
+    Claimed(Vec<(AlertId, Claim)>),
     Delivery(DeliveryRecord),
 }
 
@@ -122,6 +125,12 @@ pub(crate) fn removed(now: Timestamp, at: &Destination, outcome: &RemovedOutcome
 pub(crate) fn late(now: Timestamp, step: &LateStep) -> Vec<u8> {
     let mut writer = begin_record(LATE, now);
     writer.value(step);
+    writer.bytes
+}
+
+pub(crate) fn claimed(now: Timestamp, claims: &[(AlertId, Claim)]) -> Vec<u8> {
+    let mut writer = begin_record(CLAIMED, now);
+    writer.value(&claims);
     writer.bytes
 }
 
@@ -222,6 +231,7 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
             Record::Late(reader.value::<v12::LateStep>("step of late delivery")?.into())
         }
         LATE => Record::Late(reader.value("step of late delivery")?),
+        CLAIMED => Record::Claimed(reader.value("claims")?),
         REJECTED => {
             let destination = read_destination(&mut reader)?;
             let id = AlertId(reader.number("id")?);

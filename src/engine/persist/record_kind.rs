@@ -15,6 +15,7 @@ pub(super) const RESTARTED: u8 = 14;
 pub(super) const UNREACHABLE: u8 = 15;
 pub(super) const REMOVED: u8 = 16;
 pub(super) const LATE: u8 = 17;
+pub(super) const CLAIMED: u8 = 18;
 
 pub(super) fn begin_record(kind: u8, now: Timestamp) -> Writer {
     let mut writer = Writer { bytes: Vec::with_capacity(64) };

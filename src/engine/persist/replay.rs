@@ -118,6 +118,10 @@ impl Engine {
                 replayed.count(self.ledger.record_removed(&destination, &outcome));
             }
             Record::Late(step) => replayed.count(self.ledger.apply_late(now, &step, &self.alerts)),
+            Record::Claimed(claims) => {
+                self.alerts.set_claims(claims);
+                replayed.count(true);
+            }
             Record::Rejected { destination, id, reason } => {
                 replayed.count(self.reject(now, &destination, id, &reason));
             }

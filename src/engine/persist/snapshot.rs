@@ -18,6 +18,7 @@
 //! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 withheld alerts: see `backup_snapshot`.
 //! - 27 the direct path, 31 the awaited events, 32 the missed pages and 33 the lost events: likewise.
 //! - 34 forwarding, which has replaced 30 kept events: see `ledger_snapshot`.
+//! - 40 claims: pairs of an id and its `Claim`, as a value.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, Read as _};
@@ -45,6 +46,7 @@ use crate::engine::persist::backup_snapshot::{
     MISSED_PAGES, OPEN_FIRINGS, OVERDUE, TIMEOUTS, WITHHELD,
 };
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
+use crate::engine::store::claim::Claim;
 use crate::engine::store::ends::Audience;
 use crate::engine::store::ends::{Grace, Reach};
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
@@ -63,6 +65,7 @@ const ALERTS: u8 = 3;
 /// An alerts section ends once it reaches this size.
 const ALERTS_SECTION_BYTES: usize = 256 << 10;
 const REJECTED: u8 = 20;
+const CLAIMS: u8 = 40;
 /// The maximum size of a section's number and length.
 const MAX_HEADER_BYTES: usize = 11;
 /// How many decoded alerts sections may wait to be inserted into the store.
@@ -110,6 +113,7 @@ impl Snapshot {
         sections.extend(backup_snapshot::sections(delivery, backup));
         sections.extend(backup_snapshot::section(LOST_EVENTS, &ledger.lost_events));
         sections.extend(ledger_snapshot::section(ledger, alerts));
+        sections.extend(backup_snapshot::section(CLAIMS, &alerts.claims()));
 
         Self {
             version: VERSION,
@@ -237,6 +241,7 @@ impl Snapshot {
                 | MISSED_PAGES
                 | KEPT_EVENTS
                 | FORWARDING
+                | CLAIMS
                 | LOST_EVENTS => snapshot.delivery.push((section, bytes)),
                 _ => {}
             }
@@ -338,6 +343,9 @@ impl Snapshot {
         ledger_snapshot::restore(self.version, &mut engine.ledger, &engine.alerts, &self.delivery)?;
         if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == LOST_EVENTS) {
             engine.ledger.lost_events = Reader::new(content).value("lost events")?;
+        }
+        if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == CLAIMS) {
+            engine.alerts.set_claims(Reader::new(content).value("claims")?);
         }
         engine.backup_on_restore();
         if self.version <= v9::VERSION {
@@ -491,6 +499,7 @@ pub(super) fn read_alert(
         grace,
         origin,
         is_only_path,
+        claim: Claim::default(),
     })
 }
 

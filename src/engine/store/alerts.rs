@@ -10,6 +10,7 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::claim::Claim;
 use super::ends::{Audience, Grace, Reach};
 use super::shares::Shares;
 use crate::model::{
@@ -37,6 +38,7 @@ pub struct StoredAlert {
     /// Whether tocsin knows that the Alertmanagers get the alert from no one else: its latest push came
     /// over the Unix socket, or from the polled Prometheus while that lists only tocsin.
     pub is_only_path: bool,
+    pub claim: Claim,
 }
 
 /// Who resends an alert. `origin` decides that.
@@ -283,6 +285,7 @@ impl Alerts {
                 grace,
                 origin: Origin::RuleEngine,
                 is_only_path,
+                claim: Claim::default(),
             };
             let (change, second_change) = (Some(phase), Some(second_phase(&stored)));
             let slot = self.insert_unknown(stored, hash);
@@ -320,6 +323,7 @@ impl Alerts {
         if change.is_some() {
             stored.phase = phase;
             stored.changed = sequence;
+            stored.claim = Claim::default();
         }
 
         let second_change = change_to(second_phase(stored), second_before, now);
@@ -328,6 +332,11 @@ impl Alerts {
 
     pub(super) fn origin_mut(&mut self, slot: AlertSlot) -> Option<&mut Origin> {
         Some(&mut self.slots.get_mut(slot as usize)?.as_mut()?.origin)
+    }
+
+    pub(super) fn claim_mut(&mut self, id: AlertId) -> Option<&mut Claim> {
+        let slot = self.slot_of_id(id)?;
+        Some(&mut self.slots.get_mut(slot as usize)?.as_mut()?.claim)
     }
 
     /// Lets an event fire until `ends_at`, but at least until its timeout.

@@ -3,6 +3,7 @@
 pub(super) mod alertname_limit;
 pub(super) mod alerts;
 mod capacity;
+pub(super) mod claim;
 pub(super) mod direct_path;
 pub(super) mod disagreements;
 pub(super) mod ends;

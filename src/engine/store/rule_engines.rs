@@ -15,6 +15,8 @@
 //! - senders of events, which may stop pushing because their job has recovered;
 //! - those whose alerts another sender has taken over, as a replaced pod does.
 //!
+//! A ruler can serve several tenants. Each gets its own alert, so that no other tenant is paged.
+//!
 //! Only pushes since startup count, so none of this state is journaled.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,12 +25,15 @@ use std::time::Duration;
 
 use super::alerts::Alerts;
 use super::ends::Audience;
+use crate::config::TENANT_LABEL;
 use crate::model::{Alert, Change, LabelSet, Timestamp};
 
 /// The name of tocsin's alert about a dead rule engine.
 pub const RULE_ENGINE_SILENT: &str = "RuleEngineSilent";
 /// A push can name any number of rule engines, so the number watched is limited.
 pub(in crate::engine) const MAX_RULE_ENGINES: usize = 100;
+/// A push can name any number of tenants too.
+const MAX_TENANTS: usize = 1_000;
 /// The characters that end the host of a URL.
 const AFTER_HOST: [char; 3] = ['/', '?', '#'];
 /// After this long, a silent rule engine is assumed to have been removed.
@@ -75,6 +80,14 @@ struct RuleEngine {
     has_resent: bool,
     /// Whether another sender has pushed its alerts since its last push.
     is_replaced: bool,
+    /// The tenants of its pushes. The empty name stands for a push without one.
+    tenants: BTreeSet<Box<str>>,
+}
+
+impl RuleEngine {
+    fn resolves(&self, name: &str, now: Timestamp) -> impl Iterator<Item = Alert> {
+        self.tenants.iter().map(move |tenant| resolved_silent_alert(name, tenant, now))
+    }
 }
 
 impl RuleEngines {
@@ -82,17 +95,23 @@ impl RuleEngines {
         self.is_polling = true;
     }
 
-    /// Records a push. Returns the senders that were silent or unknown, whose `RuleEngineSilent`
-    /// alerts must be resolved.
-    pub(crate) fn record_push(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Box<str>> {
+    /// Records a push. Returns the resolves of `RuleEngineSilent` for the senders that were silent or
+    /// unknown.
+    pub(crate) fn record_push(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Alert> {
         let mut returned = Vec::new();
         for (name, alerts) in runs_by_name(alerts) {
+            let tenant = alerts.first().and_then(|it| it.labels.get(TENANT_LABEL));
+            let tenant = tenant.unwrap_or_default();
             let firing =
                 alerts.iter().filter(|alert| is_resent(alert) && !alert.is_resolved_at(now));
             let validity = firing.map(|alert| alert.ends_at.since(now)).max();
             let is_full = self.known.len() >= MAX_RULE_ENGINES;
             let Some(known) = self.known.get_mut(name) else {
-                returned.push(name.into());
+                // An earlier release has raised it without the tenant.
+                returned.push(resolved_silent_alert(name, "", now));
+                if !tenant.is_empty() {
+                    returned.push(resolved_silent_alert(name, tenant, now));
+                }
                 if let Some(validity) = validity.filter(|_| !is_full) {
                     let known = RuleEngine {
                         last_push_at: now,
@@ -102,6 +121,7 @@ impl RuleEngines {
                         left_firing: 0,
                         has_resent: false,
                         is_replaced: false,
+                        tenants: BTreeSet::from([tenant.into()]),
                     };
                     self.known.insert(name.into(), known);
                 }
@@ -109,7 +129,11 @@ impl RuleEngines {
             };
 
             if known.left_firing > 0 {
-                returned.push(name.into());
+                returned.extend(known.resolves(name, now));
+            }
+            if !known.tenants.contains(tenant) && known.tenants.len() < MAX_TENANTS {
+                known.tenants.insert(tenant.into());
+                returned.push(resolved_silent_alert(name, tenant, now));
             }
 
             known.has_resent |= known.last_push_at < now;
@@ -123,20 +147,25 @@ impl RuleEngines {
         returned
     }
 
-    /// Detects that another sender has taken over an alert. Returns the former sender if it was
-    /// silent.
-    pub(crate) fn record_takeover(&mut self, before: &Alert, alert: &Alert) -> Option<Box<str>> {
+    /// Detects that another sender has taken over an alert. Returns the former sender's resolves if it
+    /// was silent.
+    pub(crate) fn record_takeover(&mut self, before: &Alert, alert: &Alert) -> Option<Vec<Alert>> {
         if Arc::ptr_eq(&before.generator_url, &alert.generator_url) || name(before) == name(alert) {
             return None;
         }
         let former = name(before)?;
         let known = self.known.get_mut(former)?;
         if known.left_firing > 0 {
-            self.known.remove(former);
-            return Some(former.into());
+            return Some(self.known.remove(former)?.resolves(former, alert.updated_at).collect());
         }
         known.is_replaced = true;
         None
+    }
+
+    /// The `RuleEngineSilent` alert for each tenant of a rule engine.
+    pub(crate) fn silent_alerts(&self, silent: &SilentRuleEngine, now: Timestamp) -> Vec<Alert> {
+        let tenants = self.known.get(&silent.name).into_iter().flat_map(|known| &known.tenants);
+        tenants.map(|tenant| silent_alert(silent, tenant, now)).collect()
     }
 
     /// After downtime or a clock step, forgets the rule engines that are not already silent.
@@ -235,7 +264,7 @@ impl RuleEngines {
 }
 
 /// The `RuleEngineSilent` alert. It fires until the rule engine pushes again.
-pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
+fn silent_alert(silent: &SilentRuleEngine, tenant: &str, now: Timestamp) -> Alert {
     let SilentRuleEngine { name, last_push_at, alerts } = silent;
     let summary = format!("Rule engine {name} has stopped sending alerts");
     let description = format!(
@@ -247,15 +276,16 @@ pub(crate) fn silent_alert(silent: &SilentRuleEngine, now: Timestamp) -> Alert {
     Alert {
         annotations: LabelSet::from_iter([("summary", summary), ("description", description)]),
         ends_at: now + MAX_SILENT_DURATION,
-        ..resolved_silent_alert(name, now)
+        ..resolved_silent_alert(name, tenant, now)
     }
 }
 
 /// The resolve of a rule engine's `RuleEngineSilent` alert.
-pub(crate) fn resolved_silent_alert(rule_engine: &str, now: Timestamp) -> Alert {
+fn resolved_silent_alert(rule_engine: &str, tenant: &str, now: Timestamp) -> Alert {
     let labels =
         [("alertname", RULE_ENGINE_SILENT), ("rule_engine", rule_engine), ("severity", "critical")];
-    Alert::ended(LabelSet::from_iter(labels), now)
+    let tenant = (!tenant.is_empty()).then_some((TENANT_LABEL, tenant));
+    Alert::ended(labels.into_iter().chain(tenant).collect(), now)
 }
 
 /// Returns true if the sender set `endsAt`, and so must resend the alert while it fires.
@@ -322,7 +352,7 @@ mod tests {
         ];
         let alerts = urls.map(|url| Alert {
             generator_url: url.into(),
-            ..resolved_silent_alert("", Timestamp::ZERO)
+            ..resolved_silent_alert("", "", Timestamp::ZERO)
         });
         let runs: Vec<_> = runs_by_name(&alerts).map(|(name, run)| (name, run.len())).collect();
         let hosts = [("http://a", 3), ("http://a:1", 1), ("http://a", 1), ("http://ab", 1)];

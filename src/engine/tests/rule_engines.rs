@@ -215,6 +215,37 @@ fn the_silent_alert_resolves_after_a_restart() {
 }
 
 #[test]
+fn each_tenant_of_a_silent_ruler_has_its_own_alert() {
+    let push = |sim: &mut Sim, tenant: &str| {
+        let alert = Alert {
+            ends_at: sim.now + secs(240),
+            generator_url: ONE.into(),
+            ..Alert::ended(labels(&[("name", "a"), ("__tenant__", tenant)]), START)
+        };
+        sim.handle(Input::Alerts { alerts: vec![alert], path: None });
+        sim.advance(secs(30));
+    };
+    let tenants = |sim: &Sim| {
+        let mut firing = sim.engine.firing(sim.now);
+        firing.retain(|it| it.alert.name() == "RuleEngineSilent");
+        let tenants = firing.iter().map(|it| it.alert.labels.get("__tenant__").unwrap_or("none"));
+        Vec::from_iter(std::collections::BTreeSet::from_iter(tenants)).join(" ")
+    };
+
+    let mut sim = sim();
+    for restarts in [false, true] {
+        ["a", "b"].into_iter().for_each(|tenant| push(&mut sim, tenant));
+        sim.advance(secs(900));
+        assert_eq!(tenants(&sim), "a b");
+        if restarts {
+            sim.kill();
+        }
+        ["a", "b"].into_iter().for_each(|tenant| push(&mut sim, tenant));
+        assert_eq!(tenants(&sim), "");
+    }
+}
+
+#[test]
 fn a_silent_rule_engine_is_forgotten_after_a_day() {
     let mut sim = sim();
     repeat(&mut sim, ONE, &["a"], 2);

@@ -14,6 +14,7 @@ use crate::engine::mute::silence_table::{MatchedSilences, SilenceTable};
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::root::Root;
 use crate::engine::routing::route::RouteOptions;
+use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Fingerprint, LabelSet, Timestamp};
 
@@ -159,13 +160,19 @@ impl Engine {
     /// Alertmanager or fire there.
     #[must_use]
     pub fn firing_or_kept(&self, now: Timestamp) -> Vec<AlertView> {
-        let listed = self.alerts.slots().filter(|(slot, stored)| {
-            self.delivery.grace.is_firing(&(*stored, Audience::Anyone), now)
-                || self.is_kept_firing(*slot, now)
-        });
+        let listed = self.alerts.iter().filter(|stored| self.is_firing_or_kept(stored, now));
         listed
-            .map(|(_, stored)| self.delivery.alert_view(stored.id, &stored.state(Audience::Anyone)))
+            .map(|stored| self.delivery.alert_view(stored.id, &stored.state(Audience::Anyone)))
             .collect()
+    }
+
+    pub(in crate::engine) fn is_firing_or_kept(
+        &self,
+        stored: &StoredAlert,
+        now: Timestamp,
+    ) -> bool {
+        self.delivery.grace.is_firing(&(stored, Audience::Anyone), now)
+            || self.alerts.slot_of_id(stored.id).is_some_and(|slot| self.is_kept_firing(slot, now))
     }
 }
 

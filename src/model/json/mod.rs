@@ -17,6 +17,7 @@ mod time;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::posted::PostedAlert;
 pub use alerts::decode_alerts;
 pub use api_v2::{
     AlertStatus, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ClusterStatus, GettableAlert,

@@ -24,6 +24,21 @@ pub(crate) fn is_in_group(user: u32, group: u32) -> bool {
     is_member(&read("/etc/passwd"), &read("/etc/group"), user, group)
 }
 
+/// The ID as which the kernel shows a user who is not mapped into this process's user namespace.
+/// `None` if every user is mapped.
+pub(crate) fn unmapped_user() -> Option<u32> {
+    const DEFAULT: u32 = 65534;
+    let overflow = || read("/proc/sys/kernel/overflowuid").trim().parse().unwrap_or(DEFAULT);
+    lacks_users(&fs::read_to_string("/proc/self/uid_map").ok()?).then(overflow)
+}
+
+/// Each line of `uid_map` ends with the length of its range.
+fn lacks_users(map: &str) -> bool {
+    let lengths =
+        map.lines().filter_map(|line| line.split_whitespace().last()?.parse::<u64>().ok());
+    lengths.sum::<u64>() < u32::MAX.into()
+}
+
 /// An image may lack these files, and a user's full name may be in any encoding.
 fn read(path: &str) -> String {
     String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).into_owned()
@@ -64,5 +79,12 @@ mod tests {
             |group| Vec::from_iter((0..7).filter(|id| is_member(users, groups, *id, group)));
         assert_eq!(members(900), [2, 3, 4]);
         assert!(members(902).is_empty());
+    }
+
+    #[test]
+    fn only_a_full_map_has_every_user() {
+        assert!(!lacks_users("         0          0 4294967295\n"));
+        assert!(!lacks_users("0 0 1000\n1000 1000 4294966295\n"));
+        assert!(lacks_users("0 4000 1\n1 100000 65536\n"));
     }
 }

@@ -17,7 +17,7 @@ mod unix;
 pub use address::ListenAddress;
 pub(super) use connection::Stream;
 pub use connection::{ClientSocket, Connection, Peer};
-pub(crate) use groups::{group_id, group_name, is_in_group};
+pub(crate) use groups::{group_id, group_name, is_in_group, unmapped_user};
 pub use limit::{ActiveRequest, Activity, ConnectionLimit};
 pub use listener::{Listener, systemd_listeners};
 #[cfg(target_os = "linux")]

@@ -25,6 +25,32 @@ step_the_recipe_works() {
   retry grep /ping/TOKEN /run/requests
 }
 
+# Adds the alert Owned, which fires if $1 is 1.
+set_owned() {
+  save /etc/prometheus/rules.yml "$(rules 0)"$'\n'"      - {alert: Owned, expr: vector($1) > 0}"
+  sudo systemctl reload prometheus
+}
+
+owned() { sudo curl -fsS 'localhost:9095/api/v2/alerts?filter=alertname=Owned'; }
+
+# A refused resolve would time out instead, so the last line counts the rejections.
+step_prometheus_is_outside_the_group_and_resolves_its_own_alert_after_restarts() {
+  fails prints tocsin id -nG prometheus
+  set_owned 1
+  retry prints '"Owned"' owned
+  sudo systemctl restart tocsin prometheus
+  retry prints '"Owned"' curl -fsS localhost:9090/api/v1/alerts
+
+  local resolve
+  resolve=$(owned | jq -c 'map({labels, endsAt: "2020-01-01T00:00:00Z"})')
+  prints 'tocsin alert expire' sudo -u www-data curl -sS localhost:9095/api/v2/alerts --json "$resolve"
+  prints '"Owned"' owned
+
+  set_owned 0
+  retry fails prints '"Owned"' owned
+  curl -fsS localhost:9095/metrics | grep -x 'tocsin_pushes_rejected_total{code="400"} 1'
+}
+
 step_a_rejected_page_reaches_the_backup() {
   revoke_the_pagers_key
   set_missed 1

@@ -16,6 +16,7 @@ const WORKING_FLAGS: &str = "
     alertmanager.notification-batch-size=9 alertmanager.notification-queue-capacity=99
     alertmanager.resolved-retention=1h alerts.dead-mans-switch=Pulse alerts.gc-interval=1h
     alerts.max=99 alerts.max-bytes=9MB alerts.per-alertname-limit=9 alerts.relabel
+    alerts.rename-tenant=a=b
     alerts.timeout-grace=15m alerts.timeout-grace-except=Pulse config.auto-reload config.expand-env
     delivery.fallback-after=9m history.enabled history.retention.size=2GB history.retention.time=9d
     journal.retention.size=2GB journal.retention.time=9d log.format=logfmt log.level=info

@@ -6,7 +6,8 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    MockServer, Tocsin, TocsinBuilder, ago, eventually, firing, ok, wait_for_check,
+    MockServer, Tocsin, TocsinBuilder, ago, binary, eventually, firing, ok, shell, wait_for_check,
+    wait_for_finding,
 };
 
 const NOT_CONFIGURED: &str = "the Alertmanager is not configured";
@@ -138,23 +139,58 @@ async fn one_tenant_does_not_resolve_anothers_alert_with_equal_labels() {
 }
 
 #[tokio::test]
-async fn the_only_entry_renames_other_tenants_until_its_own_has_pushed() {
+async fn the_only_tenant_gets_the_placeholders_and_no_other_name() {
     let alertmanager = start_alertmanager().await;
     let headers = ["X-Scope-OrgID: {values: [ops]}", ""];
-    let mut tocsin = with_entries(&alertmanager, &headers).start().await;
-    push_as(&tocsin, "anonymous", "Load").await;
-    push_as(&tocsin, "fake", "Errors").await;
-    wait_for_sent(&alertmanager, &[": Errors", ": Load", "ops: Errors", "ops: Load"]).await;
+    let tocsin = with_entries(&alertmanager, &headers).start().await;
+    let (status, cause) = try_push(&tocsin, "acme", named("Payments")).await;
+    assert!(status == 403 && cause.contains("--alerts.rename-tenant"), "{status} {cause}");
+
+    for (tenant, name) in [("ops", "Own"), ("anonymous", "Load"), ("fake", "Errors")] {
+        push_as(&tocsin, tenant, name).await;
+    }
+    let all = [": Errors", ": Load", ": Own", "ops: Errors", "ops: Load", "ops: Own"];
+    wait_for_sent(&alertmanager, &all).await;
+    wait_for_check(&tocsin, 1, &[r#"sends the tenant "acme","#, "--alerts.rename-tenant"]).await;
+}
+
+#[tokio::test]
+async fn a_flag_renames_a_tenant_once() {
+    let alertmanager = start_alertmanager().await;
+    let headers = ["X-Scope-OrgID: {values: [a]}", "X-Scope-OrgID: {values: [b]}"];
+    let tocsin = with_entries(&alertmanager, &headers)
+        .flag("--alerts.rename-tenant=old=a")
+        .flag("--alerts.rename-tenant=a=b")
+        .start()
+        .await;
+    push_as(&tocsin, "old", "First").await;
+    push_as(&tocsin, "a", "Second").await;
+    wait_for_sent(&alertmanager, &["a: First", "b: Second"]).await;
     eventually("forwarding works", || async { is_forwarding(&tocsin).await.then_some(()) }).await;
+    assert_eq!(try_push(&tocsin, "fake", named("Third")).await.0, 403);
 
-    push_as(&tocsin, "ops", "Own").await;
-    assert_eq!(try_push(&tocsin, "fake", named("Errors")).await.0, 403);
-    wait_for_check(&tocsin, 1, &[r#"sends the tenant "anonymous", "fake","#]).await;
+    eventually("why the other entry lacks it", || async {
+        let explained = tocsin.printed(&["explain", "First"]).await;
+        assert!(!explained.contains("alert_relabel_configs"), "{explained}");
+        explained.contains("another tenant's").then_some(())
+    })
+    .await;
+}
 
-    let file = tocsin.directory().join("data/tenants.json");
-    eventually("the tenant is stored", || async { file.exists().then_some(()) }).await;
-    tocsin.crash_and_restart().await;
-    assert_eq!(try_push(&tocsin, "fake", named("Errors")).await.0, 403);
+#[tokio::test]
+async fn a_fifo_in_place_of_a_tenants_file_fails_check_config_and_holds_the_entry() {
+    let alertmanager = start_alertmanager().await;
+    let builder = with_entries(&alertmanager, &["X-Scope-OrgID: {files: [tenant]}"]);
+    shell(&format!("mkfifo {}/tenant", builder.directory().display())).await;
+
+    let mut command = tokio::process::Command::new("timeout");
+    command.args(["60", &binary(), "check-config", "prometheus.yml"]);
+    let output = command.current_dir(builder.directory()).output().await.expect("tocsin");
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.code() == Some(1) && printed.contains("not a regular file"), "{printed}");
+
+    let queues = builder.start().await.printed(&["queues"]).await;
+    assert!(queues.contains("Held entry: prometheus.yml:3"), "{queues}");
 }
 
 #[tokio::test]
@@ -179,8 +215,12 @@ async fn a_missing_tenant_file_fails_a_reload_and_holds_the_alerts_at_startup() 
     std::fs::remove_file(tocsin.directory().join("tenant")).expect("a removable file");
     let (status, cause) = tocsin.reload().await;
     assert!(status == 500 && cause.contains("tenant"), "{status} {cause}");
+    wait_for_finding(&tocsin, "after a restart an entry's alerts would wait").await;
 
     tocsin.crash_and_restart().await;
+    for tenant in ["typo", "unknown"] {
+        assert_eq!(try_push(&tocsin, tenant, named("Meanwhile")).await.0, 503);
+    }
     push_as(&tocsin, "a", "Other").await;
     eventually("the other entry's alert", || async {
         (posts_of(&alertmanager, "a: Other") > 0).then_some(())
@@ -192,6 +232,11 @@ async fn a_missing_tenant_file_fails_a_reload_and_holds_the_alerts_at_startup() 
         (posts_of(&alertmanager, "typo: Down") > earlier).then_some(())
     })
     .await;
+    eventually("the alert that got a 503", || async {
+        (posts_of(&alertmanager, "typo: Meanwhile") > 0).then_some(())
+    })
+    .await;
+    assert_eq!(try_push(&tocsin, "unknown", named("Meanwhile")).await.0, 403);
 }
 
 #[tokio::test]
@@ -204,4 +249,36 @@ async fn two_tenants_are_a_warning_if_no_entry_sends_any() {
     let warning = "! Pushes         tocsin merges the alerts of the tenants \"a\", \"b\"";
     wait_for_check(&tocsin, 0, &["Forwarding works, with warnings", warning]).await;
     assert!(is_forwarding(&tocsin).await);
+}
+
+#[tokio::test]
+async fn an_alert_that_tocsin_raises_about_a_tenant_goes_only_to_it() {
+    let alertmanager = start_alertmanager().await;
+    let headers = ["X-Scope-OrgID: {values: [a]}", "X-Scope-OrgID: {values: [b]}"];
+    let mut tocsin = with_entries(&alertmanager, &headers)
+        .file("jobs.yml", "expected_alerts: [{name: up, matchers: [__tenant__=a], within: 1s}]")
+        .flag("--config.file=jobs.yml")
+        .build();
+    let config =
+        std::fs::read_to_string(tocsin.directory().join("prometheus.yml")).expect("a file");
+    let drop_labels = "  alert_relabel_configs: [{action: labelkeep, regex: alertname}]\n";
+    tocsin.set_config(&(config + drop_labels));
+    tocsin.start().await;
+
+    // The Alertmanager shows no routes, so `RuleEngineSilent` gets none of the Watchdog's labels.
+    let mut watchdog = named("Watchdog");
+    watchdog["endsAt"] = ago(-2).into();
+    watchdog["generatorURL"] = "http://ruler/graph?g0.expr=up".into();
+    assert_eq!(try_push(&tocsin, "a", watchdog).await.0, 200);
+    eventually("both alerts", || async {
+        let has = |alert: &&str| posts_of(&alertmanager, alert) > 0;
+        ["a: ExpectedAlertMissing", "a: RuleEngineSilent"].iter().all(has).then_some(())
+    })
+    .await;
+
+    // An entry's alerts are sent in order.
+    push_as(&tocsin, "b", "Last").await;
+    eventually("b's own", || async { (posts_of(&alertmanager, "b: Last") > 0).then_some(()) })
+        .await;
+    assert!(sent(&alertmanager).iter().all(|it| it.starts_with("a: ") || it == "b: Last"));
 }

@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 use crate::docs::api::{resolve, routes_in_the_code};
-use crate::harness::{Sink, Tocsin, TocsinBuilder, ago, eventually, in_own_network, shell};
+use crate::harness::{
+    Api, Sink, Tocsin, TocsinBuilder, ago, eventually, in_own_network, shell, wait_for_finding,
+};
 
 const NOBODY: u32 = 65534;
 const FOREIGN_HOST: [&str; 2] = ["--header", "Host: rebound.example.org"];
@@ -69,11 +71,19 @@ impl Client {
 
     /// Returns the status and the body.
     async fn request(self, address: &str, endpoint: &str) -> (u16, String) {
+        self.send(address, endpoint, "[]").await
+    }
+
+    async fn push(self, tocsin: &Tocsin, alerts: &[Value]) -> (u16, String) {
+        self.send(&tocsin.address(), "POST /api/v2/alerts", &json!(alerts).to_string()).await
+    }
+
+    async fn send(self, address: &str, endpoint: &str, body: &str) -> (u16, String) {
         let (method, path) = endpoint.split_once(' ').expect("a method and a path");
         let mut curl = Command::new("curl");
         curl.args(["-qs", "--noproxy", "*", "--write-out", "\n%{http_code}", "--request", method]);
         if method == "POST" {
-            curl.args(["--header", "Content-Type: application/json", "--data", "[]"]);
+            curl.args(["--header", "Content-Type: application/json", "--data", body]);
         }
         if let Some(user) = self.user {
             curl.uid(user).gid(user).current_dir("/");
@@ -100,6 +110,8 @@ impl Client {
         let (_, status) = self.request(&tocsin.address(), "GET /api/v2/status").await;
         assert!(status.contains(advice) && !status.contains("payroll"), "{status}");
         let status: Value = serde_json::from_str(&status).expect("JSON");
+        let why = status["tocsin"]["configHidden"].as_str();
+        assert!(why.is_some_and(|why| why.contains(advice)), "{status}");
         let whole = tocsin.json("/api/v2/status").await;
         assert_eq!(status["uptime"], whole["uptime"]);
         assert!(whole["config"].to_string().contains("payroll"), "{whole}");
@@ -109,6 +121,18 @@ impl Client {
 fn with_local_routes() -> TocsinBuilder {
     let builder = TocsinBuilder::forwarding_to(&[]).file("routes.yml", ROUTES);
     builder.flag("--config.file=routes.yml").flag("--delivery.local=always")
+}
+
+/// Runs tocsin under `command` as another user, who may not reach the binary's directory.
+async fn launched_as(builder: TocsinBuilder, user: u32, command: &str) -> TocsinBuilder {
+    shell(&format!("chown -R {user} {}", builder.directory().display())).await;
+    let setpriv = format!("setpriv --reuid={user} --regid={user} --clear-groups");
+    let line = format!(r#"exec 3<"$1"; shift; exec {setpriv} {command} /proc/self/fd/3 "$@""#);
+    builder.launched_by(&["sh", "-c", &line, "sh"])
+}
+
+fn ending_in(name: &str, seconds: i64) -> Value {
+    json!({ "labels": { "alertname": name }, "startsAt": ago(60), "endsAt": ago(-seconds) })
 }
 
 #[test]
@@ -195,15 +219,10 @@ async fn a_chain_loses_no_alert_without_the_group() {
     let sink = Sink::start().await;
     let mut second = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
 
-    // The first runs as another user, who may not reach the binary's directory.
     // The second shows no routes, so a firing that its restart has lost would be late.
     let first =
         TocsinBuilder::forwarding_to(&[second.address()]).flag("--alertmanager.late-max-age=0s");
-    shell(&format!("chown -R {NOBODY} {}", first.directory().display())).await;
-    let as_nobody = format!(
-        r#"exec 3<"$1"; shift; exec setpriv --reuid={NOBODY} --regid={NOBODY} --clear-groups /proc/self/fd/3 "$@""#
-    );
-    let first = first.launched_by(&["sh", "-c", &as_nobody, "sh"]).start().await;
+    let first = launched_as(first, NOBODY, "").await.start().await;
     assert!(Client::of(NOBODY).can_read(&first.address()).await, "tocsin's own user");
 
     // After a restart, a script's resolve would wait for minutes, for senders that bypass tocsin.
@@ -227,4 +246,96 @@ async fn a_chain_loses_no_alert_without_the_group() {
     second.start().await;
     let has_all = async || (second.firing("n").await == ["1", "2"]).then_some(());
     eventually("the second has every change", has_all).await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn an_outside_user_can_fire_and_extend_anothers_alert_but_not_end_it() {
+    let mut tocsin = with_local_routes().start().await;
+    let (owner, other) = (Client::of(1001), Client::of(1002));
+    assert_eq!(owner.push(&tocsin, &[ending_in("Owned", 3600)]).await.0, 200);
+    assert_eq!(tocsin.push_over_socket(&json!([ending_in("Socket", 3600)])).await, 200);
+    for seconds in [600, 7200] {
+        assert_eq!(other.push(&tocsin, &[ending_in("Owned", seconds)]).await.0, 200);
+    }
+
+    // The owner is read from the log, and then from a snapshot.
+    for is_clean in [false, true] {
+        if is_clean {
+            tocsin.stop().await;
+            tocsin.start().await;
+        } else {
+            tocsin.crash_and_restart().await;
+        }
+        let alerts = [ending_in("Owned", -1), ending_in("Socket", -1), ending_in("Other", 3600)];
+        let (status, body) = other.push(&tocsin, &alerts).await;
+        assert_eq!((status, body.matches("`tocsin alert expire`").count()), (400, 2), "{body}");
+        assert_eq!(tocsin.firing("alertname").await, ["Other", "Owned", "Socket"]);
+    }
+    wait_for_finding(&tocsin, "`tocsin alert expire`").await;
+
+    assert_eq!(owner.push(&tocsin, &[ending_in("Owned", -1)]).await.0, 200);
+    assert_eq!(tocsin.push(&json!([ending_in("Other", -1)])).await, Ok(200));
+    assert_eq!(tocsin.firing("alertname").await, ["Socket"]);
+
+    // The next firing has its own owner.
+    for seconds in [3600, -1] {
+        assert_eq!(other.push(&tocsin, &[ending_in("Owned", seconds)]).await.0, 200);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn an_outside_user_cannot_shorten_anothers_alert() {
+    let tocsin = with_local_routes().start().await;
+    let event = |name: &str| json!({ "labels": { "alertname": name } });
+    assert_eq!(tocsin.push(&json!([event("Event"), ending_in("Short", 200)])).await, Ok(200));
+
+    let other = Client::of(1002);
+    assert_eq!(other.push(&tocsin, &[event("Event")]).await.0, 200);
+    assert_eq!(other.push(&tocsin, &[ending_in("Event", 10)]).await.0, 400);
+    // After the first of these, the second would replace the alert's end.
+    assert_eq!(other.push(&tocsin, &[event("Short"), ending_in("Short", 10)]).await.0, 200);
+
+    let alerts = tocsin.json("/api/v2/alerts").await;
+    let is_long = |alert: &&Value| alert["endsAt"].as_str() > Some(ago(-60).as_str());
+    assert_eq!(alerts.as_array().expect("a list").iter().filter(is_long).count(), 2, "{alerts}");
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn an_alert_of_an_unidentified_client_has_no_owner() {
+    in_own_network(module_path!(), "an_alert_of_an_unidentified_client_has_no_owner", async {
+        let tocsin = with_local_routes().flag("--web.listen-address=:9095").start().await;
+        let (open, other) = (Api::new(9095), Client::of(1002));
+        assert_eq!(open.push(&json!([ending_in("Open", 3600)])).await, Ok(200));
+        assert_eq!(
+            other.push(&tocsin, &[ending_in("Open", -1), ending_in("Owned", 3600)]).await.0,
+            200
+        );
+        assert_eq!(open.push(&json!([ending_in("Owned", -1)])).await, Ok(200));
+        assert_eq!(tocsin.firing("alertname").await, [""; 0]);
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn the_user_agent_of_alert_expire_skips_no_relabeling_for_an_outside_user() {
+    let config = "alerting: {alertmanagers: [{static_configs: [{targets: []}]}], \
+                  alert_relabel_configs: [{target_label: env, replacement: prod}]}";
+    let tocsin = TocsinBuilder::new(config).start().await;
+    let flags = &["--user-agent", "tocsin/0.15.0 (command) (expire)"];
+    Client { user: Some(1002), flags }.push(&tocsin, &[ending_in("Down", 3600)]).await;
+    assert_eq!(tocsin.firing("env").await, ["prod"]);
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn an_unmapped_user_is_no_member_although_it_appears_as_tocsins_own() {
+    let container = format!("unshare --map-user={NOBODY} --map-group={NOBODY}");
+    let tocsin = launched_as(with_local_routes(), 4000, &container).await.start().await;
+    let (status, advice) = Client::of(4001).request(&tocsin.address(), "GET /api/v2/alerts").await;
+    assert!(status == 403 && advice.contains("user namespace"), "{status} {advice}");
+    assert_eq!(Client::of(4001).push(&tocsin, &[ending_in("Down", 3600)]).await.0, 200);
 }

@@ -7,9 +7,8 @@ use tokio::time::Instant;
 use super::{Dependencies, EngineTask};
 use crate::daemon::actor::mailbox::PushResult;
 use crate::daemon::telemetry::debug_log;
-use crate::daemon::{COMMAND_USER_AGENT, is_alert_expire};
-use crate::engine::Input;
-use crate::history::PushOrigin;
+use crate::engine::{Input, Pusher};
+use crate::history::{PushKind, PushOrigin};
 use crate::model::{Alert, Timestamp};
 
 impl EngineTask {
@@ -17,21 +16,29 @@ impl EngineTask {
     pub(super) fn receive(
         &mut self,
         now: Timestamp,
-        alerts: Vec<Alert>,
+        mut alerts: Vec<Alert>,
         path: Option<Arc<str>>,
         push: &PushOrigin,
     ) -> PushResult {
-        let Dependencies { expected_alerts, watchdogs, .. } = &mut self.deps;
+        let Dependencies { engine, expected_alerts, watchdogs, .. } = &mut self.deps;
+        let refused = engine.refuse_ends(now, &mut alerts, push.pusher);
+
         // A person who clears a job's alert has not run the job.
-        let is_expire = is_alert_expire(&push.sender);
+        let is_expire = push.kind == PushKind::Expire;
         let missing = if is_expire { Vec::new() } else { expected_alerts.receive(now, &alerts) };
-        let is_by_person = is_expire || push.sender.starts_with(COMMAND_USER_AGENT);
-        let silent = watchdogs.receive(now, &alerts, is_by_person);
+        let may_end_watch = matches!(push.kind, PushKind::Expire | PushKind::Command)
+            && !matches!(push.pusher, Pusher::Outside(_));
+        let silent = watchdogs.receive(now, &alerts, may_end_watch);
+
+        // This comes last, because a success that resolves nothing is still a run.
+        if let Some(run) = &push.run {
+            engine.order_run(now, &mut alerts, run);
+        }
 
         let result = self.push(now, alerts, path, push);
         self.raise_missing_alerts(now, missing);
         silent.into_iter().for_each(|alert| self.push_own_alert(now, alert));
-        result
+        PushResult { refused, ..result }
     }
 
     fn push(
@@ -47,10 +54,13 @@ impl EngineTask {
             path => Input::Alerts { alerts, path },
         };
         let handled = self.deps.engine.handle(now, input);
-        let withdrawn = is_alert_expire(&push.sender).then(|| {
+        let withdrawn = (push.kind == PushKind::Expire).then(|| {
             let ids = handled.accepted.iter().map(|state| state.id).collect();
             self.deps.engine.handle(now, Input::Withdrawn(ids)).record
         });
+        let claims = self.deps.engine.claims_of(&handled.accepted, push.pusher, push.run);
+        let claimed = (!claims.is_empty())
+            .then(|| self.deps.engine.handle(now, Input::Claimed(claims)).record);
         self.publish_changes();
         self.counters.processing_time += began.elapsed();
         self.counters.processed += handled.accepted.len() as u64;
@@ -65,17 +75,17 @@ impl EngineTask {
         // Poll now, so that a notification that is already due shares this push's fsync instead of
         // waiting for a timer and a second one.
         self.deps.engine.poll(now);
-        let records = [handled.record, withdrawn.flatten(), self.deps.engine.record_requests()]
-            .into_iter()
-            .flatten();
-        let position = records.map(|record| self.deps.journal.append(record)).max();
+        let requests = self.deps.engine.record_requests();
+        let records = [handled.record, withdrawn.flatten(), claimed.flatten(), requests];
+        let position =
+            records.into_iter().flatten().map(|record| self.deps.journal.append(record)).max();
         self.deps.manager.send(&handled.accepted);
 
         let changed = handled.accepted.iter().filter(|state| state.change.is_some());
         self.push = Some(Arc::new(push.restricted_to(changed.map(|state| &*state.alert))));
         self.report();
         self.counters.rejected += handled.rejected as u64;
-        PushResult { position, rejected: handled.rejected, is_stale: false }
+        PushResult { position, rejected: handled.rejected, ..PushResult::default() }
     }
 
     /// Labels and accepts an alert that tocsin raises itself.
@@ -87,7 +97,7 @@ impl EngineTask {
     /// Like [`Self::raise_alert`], for an alert that has its final labels.
     pub(super) fn push_own_alert(&mut self, now: Timestamp, alert: Alert) {
         if let Some(alert) = self.deps.engine.raised(now, alert) {
-            self.push(now, vec![alert], None, &PushOrigin::from_sender("tocsin itself"));
+            self.push(now, vec![alert], None, &PushOrigin::own());
         }
     }
 

@@ -265,7 +265,7 @@ impl EngineTask {
                 let may_be_old = push.is_abandoned || self.clock.is_stale();
                 let is_stale = may_be_old && self.deps.engine.drop_resent(now, &mut alerts);
                 let result = if alerts.is_empty() {
-                    PushResult { position: None, rejected: 0, is_stale }
+                    PushResult { is_stale, ..PushResult::default() }
                 } else {
                     PushResult { is_stale, ..self.receive(now, alerts, path, &push) }
                 };

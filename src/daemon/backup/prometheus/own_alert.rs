@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::config::IntakeRules;
+use crate::config::{IntakeRules, set_tenant};
 use crate::daemon::actor::mailbox::EngineHandle;
-use crate::daemon::clock;
+use crate::daemon::{Handle, clock};
 use crate::engine::RULE_ENGINE_SILENT;
 use crate::history::PushOrigin;
 use crate::model::{Alert, LabelSet, Timestamp};
@@ -20,8 +20,13 @@ const VALIDITY: Duration = Duration::from_hours(24);
 pub(super) static HOST: LazyLock<String> = LazyLock::new(|| host_name().unwrap_or_default());
 
 /// The labels of `RuleEngineSilent` for the polled Prometheus.
-pub(crate) fn silent_labels(rule_engine: &str, rules: &IntakeRules) -> LabelSet {
-    labels(RULE_ENGINE_SILENT, "critical", rule_engine, rules)
+pub(crate) fn silent_labels(rule_engine: &str, daemon: &Handle) -> LabelSet {
+    let mut labels =
+        labels(RULE_ENGINE_SILENT, "critical", rule_engine, &daemon.own_rules().borrow());
+    if let Some(polled) = daemon.prometheus.as_ref().and_then(|it| it.tenant.as_deref()) {
+        set_tenant(&mut labels, daemon.prepared.borrow().config.tenant_for(polled));
+    }
+    labels
 }
 
 /// The replicas of a pair may share their external URL and their external labels. Without the host,
@@ -76,8 +81,7 @@ impl Raised {
             state.engine.raised(state.now, alert)
         });
         if let Some(alert) = raised.await.flatten() {
-            let origin = Arc::new(PushOrigin::from_sender("tocsin itself"));
-            engine.push(vec![alert], None, origin).await;
+            engine.push(vec![alert], None, Arc::new(PushOrigin::own())).await;
         }
     }
 }

@@ -130,7 +130,7 @@ impl Outage {
         if daemon.prepared.borrow().is_shadow() {
             return;
         }
-        let labels = silent_labels(observed.name(), &daemon.own_rules().borrow());
+        let labels = silent_labels(observed.name(), daemon);
         let raised = observed.state.raised.get_or_insert_with(|| Raised::new(&labels));
         raised.send(&daemon.engine, annotations).await;
     }

@@ -15,7 +15,7 @@ use super::proof::Rising;
 use super::reader::{RETRY_DELAY, Reader};
 use super::rule_engine_silent::Outage;
 use super::timeouts::{Found, TimedOut, Timeouts};
-use crate::config::IntakeRules;
+use crate::config::{HttpClientConfig, IntakeRules, TenantRename, tenant_sent_by};
 use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, Options, clock};
@@ -34,6 +34,8 @@ pub(crate) struct PrometheusHandle {
     /// The rules that label the alerts that tocsin raises itself.
     pub(crate) own_rules: watch::Receiver<Arc<IntakeRules>>,
     pub(super) client: Client,
+    /// The tenant whose rules are polled, after `--alerts.rename-tenant`.
+    pub(super) tenant: Option<String>,
     wake: Arc<Notify>,
 }
 
@@ -62,6 +64,7 @@ impl PrometheusHandle {
 
 pub(crate) struct PrometheusTask {
     reader: Reader,
+    tenant: Option<String>,
     direct: DirectWatch,
     outage: Outage,
     lacking: Lacking,
@@ -87,6 +90,9 @@ impl PrometheusTask {
         let Some(url) = &options.prometheus_url else { return Ok(None) };
         let http_config = options.prometheus_http_config.as_deref();
         let client = Client::new(url, http_config)?;
+        let config = http_config.map(HttpClientConfig::load).transpose()?;
+        let tenant = config.and_then(|config| tenant_sent_by(&config).ok()?);
+        let tenant = tenant.map(|it| TenantRename::apply(&options.tenant_renames, &it).to_owned());
 
         let path = options.storage_path.join("prometheus.json");
         let file = JsonFile::new(path, "prometheus", "Prometheus's list of Alertmanagers");
@@ -97,6 +103,7 @@ impl PrometheusTask {
         Ok(Some(Self {
             observed: watch::Sender::new(observed.clone()),
             reader: Reader::new(client, observed, interval, listeners),
+            tenant,
             direct: DirectWatch::new(interval, clock::now()),
             outage: Outage::new(interval),
             lacking: Lacking::default(),
@@ -123,6 +130,7 @@ impl PrometheusTask {
             observed: self.observed.subscribe(),
             own_rules: self.own_rules.subscribe(),
             client: self.reader.client.clone(),
+            tenant: self.tenant.clone(),
             wake: Arc::clone(&self.wake),
         }
     }

@@ -14,11 +14,12 @@ use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
+use crate::engine::store::claim::Claim;
 use crate::engine::store::ends::{Grace, Reach};
 use crate::model::lz4::Compressor;
 use crate::model::{
     Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, RemovedOutcome,
-    Timestamp,
+    Run, Timestamp,
 };
 
 pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
@@ -45,6 +46,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("rejected".to_owned(), rejected),
         ("attempted".to_owned(), record::attempted(at(10), &destination(), true)),
         ("unreachable".to_owned(), record::unreachable(at(10), &destination())),
+        ("claimed".to_owned(), record::claimed(at(10), &[(AlertId(7), claim())])),
         ("restarted".to_owned(), record::restarted(at(10), &destination())),
     ];
     samples.extend(outcomes());
@@ -83,11 +85,16 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     samples.into_iter().map(|(name, bytes)| (format!("record/{name}"), bytes)).collect()
 }
 
+pub(super) fn claim() -> Claim {
+    let failed = Run { boot: 1, began: 2, ended: Some(3), ended_last: true };
+    Claim { owner: Some(1000), failed: Some(Box::new(failed)) }
+}
+
 /// These matches stop compiling when there is a new record kind or entry. Add a sample for it
 /// above.
 #[test]
 fn every_record_kind_and_entry_has_a_sample() {
-    let mut seen = [false; 13];
+    let mut seen = [false; 14];
     for (_, bytes) in samples() {
         match record::decode(record::parts(&bytes).unwrap()[0]).unwrap().1 {
             Record::Alerts { entries, .. } => entries.iter().for_each(|entry| match entry {
@@ -105,9 +112,10 @@ fn every_record_kind_and_entry_has_a_sample() {
             Record::Unreachable(_) => seen[10] = true,
             Record::Removed(..) => seen[11] = true,
             Record::Late(_) => seen[12] = true,
+            Record::Claimed(_) => seen[13] = true,
         }
     }
-    assert_eq!(seen, [true; 13]);
+    assert_eq!(seen, [true; 14]);
 }
 
 /// Sets each bit of an entry's tag on its own, then all changes together.

@@ -25,6 +25,7 @@ use crate::engine::persist::codec::Reader;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::role::Role;
 use crate::engine::routing::route::RouteOptions;
+use crate::engine::store::claim::Claim;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::{
     AlertState, Engine, EntryDefinition, EntryKey, GroupMarker, Input, Plan, StoreLimits,
@@ -71,7 +72,10 @@ pub(super) fn contents(engine: &Engine) -> Vec<String> {
         format!("{:?}", delivery.plan().map(|plan| plan.definition())),
         format!("{:?}", delivery.nflog.sorted()),
     ];
-    lines.extend(snapshot.alerts.iter().map(|alert| format!("{alert:?}")));
+    for (stored, progress) in snapshot.alerts {
+        // An alert from before version 13 has no claim.
+        lines.push(format!("{:?}", (StoredAlert { claim: Claim::default(), ..stored }, progress)));
+    }
     lines.extend(delivery.silences.iter().map(|silence| serde_json::to_string(&silence).unwrap()));
     for group in delivery.dispatcher.groups() {
         // A flush that restarts returns its pending changes to the group.
@@ -145,6 +149,7 @@ pub(super) fn engine() -> Engine {
         (2..).zip(variants!(Kept: Unsent, Until(at(76)))).map(|(slot, it)| (slot, it.1)).collect();
     engine.backup.missed.candidates.insert(FiringKey::new(alerts[2].id, at(58)));
     engine.backup.missed.queues = super::records::missed_queues();
+    engine.alerts.set_claims(vec![(alerts[0].id, super::records::claim())]);
     engine
 }
 

@@ -98,6 +98,9 @@ fn forwarded(evidence: &AlertEvidence, record: &ForwardRecord) -> Event {
             ("muted", format!("Not sent late to {to}"), "Silenced while it fired".to_owned())
         }
         ChangeOutcome::Rejected => ("failed", format!("Rejected by {to}"), record.reason.clone()),
+        ChangeOutcome::Suppressed(Suppression::Relabel) if record.rule.selects_tenant() => {
+            ("muted", format!("{not_sent} to {to}"), "The entry is another tenant's".to_owned())
+        }
         ChangeOutcome::Suppressed(Suppression::Relabel) => {
             ("muted", format!("{not_sent} to {to}"), "Dropped by alert_relabel_configs".to_owned())
         }

@@ -146,6 +146,9 @@ impl Sentences<'_> {
                 }
                 text
             }
+            Cause::RelabelledAway(record) if record.rule.selects_tenant() => {
+                format!("The entry for {} is another tenant's.", host(&record.url))
+            }
             Cause::RelabelledAway(record) => {
                 format!("The alert_relabel_configs for {} drop the alert.", host(&record.url))
             }

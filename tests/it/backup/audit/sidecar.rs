@@ -196,8 +196,11 @@ async fn the_audit_follows_a_tocsin_with_local_routes_to_its_alertmanagers() {
 #[tokio::test]
 async fn a_tocsin_that_hides_its_configuration_says_who_may_read_it() {
     let status = json!({
-        "config": { "original": "# The configuration is hidden. Join the group tocsin.\n" },
-        "tocsin": { "integrations": {}, "notifies": "always", "relabels": false },
+        "config": { "original": "" },
+        "tocsin": {
+            "configHidden": "The configuration is hidden. Join the group tocsin.",
+            "integrations": {}, "notifies": "always", "relabels": false,
+        },
     });
     let tocsin = MockServer::start(move |request| match request.uri.path() {
         "/api/v2/status" => (200, Vec::new(), status.to_string()),

@@ -231,6 +231,28 @@ async fn a_rule_engine_is_silent_while_all_its_rules_fail() {
 }
 
 #[tokio::test]
+async fn the_alert_about_a_polled_tenant_has_that_tenant() {
+    let mock = Mock::start().await;
+    let header = |tenant: &str| format!("http_headers: {{X-Scope-OrgID: {{values: [{tenant}]}}}}");
+    let config = format!("alerting: {{alertmanagers: [{{{}}}, {{{}}}]}}", header("a"), header("b"));
+    let tocsin = TocsinBuilder::new(&config)
+        .file("client.yml", header("old"))
+        .flag("--prometheus.http.config.file=client.yml")
+        .flag("--alerts.rename-tenant=old=a")
+        .flag(format!("--prometheus.url=http://{}", mock.server.address()))
+        .flag("--prometheus.poll-interval=50ms")
+        .start()
+        .await;
+    mock.wait_for_polls(3).await;
+    drop(mock);
+
+    let alert = eventually("the alert", || async {
+        tocsin.json("/api/v2/alerts?filter=alertname=RuleEngineSilent").await.get(0).cloned()
+    });
+    assert_eq!(alert.await["labels"]["__tenant__"], "a");
+}
+
+#[tokio::test]
 async fn a_ruler_that_is_down_is_not_asked_for_prometheus_settings() {
     let (mock, alertmanager) = (Mock::start().await, start_alertmanager().await);
     mock.change(|facts| facts.has_no_list = true);

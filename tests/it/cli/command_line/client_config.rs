@@ -106,6 +106,7 @@ impl Server {
             // The server's verdict is "unknown", because it is not a shadow. An error would be 2.
             ("compare", "", 3),
             ("alert expire", "Disk", 0),
+            ("alert-on-failure", "Job -- true", 0),
         ] {
             check(command, arguments, code).await;
         }

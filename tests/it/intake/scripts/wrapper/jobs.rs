@@ -307,6 +307,8 @@ async fn without_tocsin_the_shim_warns_and_runs_the_job() {
         ("Export -- ENV=a team=b DAY=c", "a,b,c"),
         ("Export ENV=a team=b DAY=c", "a,,c"),
         ("--include-stderr Export ENV=a --include-stderr --", ",,set"),
+        ("--tocsin.url=http://a --include-stderr Export ENV=a", "a,,set"),
+        ("--tocsin.url http://a Export ENV=a --tocsin.url http://b --", ",,set"),
     ] {
         let mut shim = job_command(&tocsin, SHIM);
         shim.args(line.split(' ')).args(["/bin/sh", "-c", "printf %s $ENV,$team,$DAY; exit 3"]);
@@ -315,4 +317,9 @@ async fn without_tocsin_the_shim_warns_and_runs_the_job() {
         assert_eq!((output.status.code(), &output.stdout[..]), (Some(3), printed.as_bytes()));
         assert!(String::from_utf8_lossy(&output.stderr).contains("not on PATH"), "{output:?}");
     }
+
+    let mut shim = job_command(&tocsin, SHIM);
+    shim.args(["--verbose", "/bin/echo", "/bin/echo", "ran"]).env("PATH", "/missing");
+    let output = shim.output().await.expect("the shim");
+    assert_eq!((output.status.code(), &output.stdout[..]), (Some(2), &b""[..]));
 }

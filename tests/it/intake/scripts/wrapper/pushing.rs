@@ -6,7 +6,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
 use super::{ROUTING, wrapper};
-use crate::harness::{Reply, Sink, TocsinBuilder, in_own_network, shell};
+use crate::harness::{MockServer, Reply, Sink, TocsinBuilder, in_own_network, ok, shell};
 
 #[tokio::test]
 async fn a_bad_url_does_not_stop_the_job() {
@@ -95,8 +95,53 @@ async fn the_push_has_the_credentials_of_the_named_file() {
     assert!(errors.contains("401"), "{errors}");
 
     let mut command = wrapper(&tocsin, &["Export", "false"]);
-    let output = command.env("TOCSIN_HTTP_CONFIG_FILE", file).output().await.expect("the wrapper");
+    let output = command.env("TOCSIN_HTTP_CONFIG_FILE", &file).output().await.expect("the wrapper");
     assert!(output.stderr.is_empty(), "{output:?}");
+
+    // They are for the server in TOCSIN_URL.
+    let other = MockServer::start(|_| ok("")).await;
+    let url = format!("--tocsin.url=http://{}", other.address());
+    let mut command = wrapper(&tocsin, &[&url, "Export", "false"]);
+    command.env("TOCSIN_HTTP_CONFIG_FILE", file).output().await.expect("the wrapper");
+    assert_eq!(other.requests()[0].header("authorization"), "");
+}
+
+#[tokio::test]
+async fn the_url_can_be_a_flag_before_the_name() {
+    let (tocsin, unused) = (TocsinBuilder::new(ROUTING).start().await, Sink::start().await);
+    let url = tocsin.url("");
+    for line in [
+        format!("tocsin alert-on-failure --tocsin.url={url} A --"),
+        format!("tocsin alert-on-failure --include-stderr --tocsin.url {url} B team=db"),
+        format!("{} --tocsin.url={url} C --", super::SHIM),
+    ] {
+        let mut command = super::job_command(&tocsin, "sh");
+        command.args(["-c", &format!("{line} sh -c 'echo $0; exit 3' --tocsin.url=own")]);
+        command.env("TOCSIN_URL", format!("http://{}", unused.address()));
+        let output = command.output().await.expect("a shell");
+        assert_eq!(
+            (output.status.code(), &output.stdout[..]),
+            (Some(3), &b"--tocsin.url=own\n"[..])
+        );
+    }
+    assert_eq!(tocsin.firing("alertname").await, ["A", "B", "C"]);
+}
+
+#[tokio::test]
+async fn an_unknown_flag_fires_the_alert_and_runs_nothing() {
+    let tocsin = TocsinBuilder::new(ROUTING).start().await;
+    for line in [
+        "--password=hunter2 A team=db -- echo ran",
+        "--password hunter2 B team=db -- echo ran",
+        "-v echo team=db echo ran",
+    ] {
+        let output = super::run(&tocsin, &Vec::from_iter(line.split(' '))).await;
+        assert_eq!((output.status.code(), &output.stdout[..]), (Some(2), &b""[..]), "{line}");
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(errors.contains("unknown flag -") && !errors.contains("hunter2"), "{errors}");
+    }
+    assert_eq!(tocsin.firing("alertname").await, ["A", "B", "echo"]);
+    assert_eq!(tocsin.firing("team").await, ["db"; 3]);
 }
 
 #[tokio::test]

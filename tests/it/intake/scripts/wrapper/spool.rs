@@ -3,12 +3,12 @@
 
 mod files;
 mod kills;
+mod order;
 
 use std::ops::RangeInclusive;
 use std::process::{Output, Stdio};
 
 use reqwest::Method;
-use serde_json::json;
 use tokio::process::{Child, Command};
 
 use super::{ROUTING, job_command, only_alert};
@@ -51,11 +51,11 @@ async fn start_job(tocsin: &Tocsin) -> Child {
     child
 }
 
-/// The names of the spool's entries, apart from tickets.
+/// The names of the spool's entries, apart from tickets and boots.
 fn spooled() -> Vec<String> {
     let entries = std::fs::read_dir(SPOOL).expect("the spool");
     let names = entries.map(|entry| entry.expect("an entry").file_name().display().to_string());
-    names.filter(|name| !name.ends_with(".ticket")).collect()
+    names.filter(|name| !name.ends_with(".ticket") && !name.ends_with(".boot")).collect()
 }
 
 async fn wait_until_taken() {
@@ -176,7 +176,7 @@ async fn a_push_that_outlives_its_file_changes_nothing() {
 async fn a_tocsin_with_another_spool_gets_the_push() {
     with_spool(module_path!(), "a_tocsin_with_another_spool_gets_the_push", async {
         let tocsin = on_default_port(TocsinBuilder::new(ROUTING)).start().await;
-        let line = format!("mount -t tmpfs none {SPOOL}; $WRAP false; ls {SPOOL}");
+        let line = format!("mount -t tmpfs none {SPOOL}; $WRAP false; find {SPOOL} -type f");
         let output = run(&tocsin, &format!("unshare --mount sh -c '{line}'")).await;
 
         assert!(output.stdout.is_empty() && output.stderr.is_empty(), "{output:?}");
@@ -197,7 +197,11 @@ async fn only_the_owner_at_the_default_address_takes_the_files() {
         let line =
             format!("TOCSIN_URL={} tocsin alert-on-failure Other ls {SPOOL}", second.url(""));
         let listed = run(&second, &line).await.stdout;
-        assert_eq!(String::from_utf8_lossy(&listed).lines().count(), 2, "a file and its ticket");
+        assert_eq!(
+            String::from_utf8_lossy(&listed).lines().count(),
+            3,
+            "a file, its ticket and its boot"
+        );
 
         shell(&format!("chown 1234 {SPOOL}")).await;
         trial.start().await;
@@ -284,19 +288,19 @@ async fn a_success_pages_no_one_although_its_syncs_hang() {
 
 #[tokio::test]
 #[ignore = "needs root"]
-async fn a_full_store_keeps_the_files() {
-    with_spool(module_path!(), "a_full_store_keeps_the_files", async {
+async fn a_full_store_holds_up_only_the_job_that_it_rejects() {
+    with_spool(module_path!(), "a_full_store_holds_up_only_the_job_that_it_rejects", async {
         let builder = on_default_port(TocsinBuilder::new(ROUTING));
         let tocsin = builder.flag("--alerts.max=1").start().await;
-        let other = json!([{ "labels": { "alertname": "Other" } }]);
-        assert_eq!(tocsin.push(&other).await, Ok(200));
+        run(&tocsin, "tocsin alert-on-failure Other -- false").await;
 
         run(&tocsin, "$WRAP false").await;
         let errors = run(&tocsin, "$WRAP false").await.stderr;
         assert!(String::from_utf8_lossy(&errors).contains("earlier runs in the spool"));
         assert_eq!(spooled().len(), 2);
 
-        tocsin.command(&["alert", "expire", "Other"]).await;
+        let output = run(&tocsin, "tocsin alert-on-failure Other -- true").await;
+        assert!(output.stderr.is_empty(), "{output:?}");
         wait_until_taken().await;
         assert_eq!(tocsin.firing("alertname").await, ["Export"]);
     })

@@ -2,8 +2,10 @@
 
 use std::os::unix::fs::MetadataExt as _;
 
-use super::{ROUTING, SPOOL, on_default_port, run, spooled, wait_for_scan, with_spool};
-use crate::harness::{Tocsin, TocsinBuilder, binary, eventually, shell};
+use super::{
+    ROUTING, SPOOL, on_default_port, run, spooled, wait_for_scan, wait_until_taken, with_spool,
+};
+use crate::harness::{Tocsin, TocsinBuilder, binary, eventually, shell, wait_for_finding};
 
 /// Runs a script as another user, who may be unable to reach the binary's directory.
 async fn run_as(tocsin: &Tocsin, uid: u32, line: &str) -> String {
@@ -71,9 +73,9 @@ async fn a_bad_file_costs_only_itself_and_is_reported_once() {
         run(&tocsin, "tocsin alert-on-failure Good false").await;
         let setup = r#"cd /var/spool/tocsin
             line() { echo "[{\"labels\":{\"alertname\":\"$1\"},\"startsAt\":\"2026-01-01T00:00:00Z\"}]"; }
-            line hunter2 | tee ../linked ../named misnamed 0-huge 0-of-another >/dev/null
+            line hunter2 | tee ../linked ../named misnamed 0-huge >/dev/null
             ln -s ../named 0-symlink; ln ../linked 0-hard-link
-            truncate -s 1T 0-huge; chown 1001 0-of-another
+            truncate -s 1T 0-huge
             mkfifo 0-fifo; mkdir -p 0-directory/inside; echo hunter2 >0-damaged
             { line Torn; line hunter2 | head -c 40; } >0-torn
             touch -d -2minutes 0-old-and-empty; touch 0-new-and-empty"#;
@@ -87,9 +89,77 @@ async fn a_bad_file_costs_only_itself_and_is_reported_once() {
         left.sort();
         assert_eq!(left, ["0-directory", "0-new-and-empty"]);
 
-        assert_eq!(tocsin.metric("tocsin_pushes_rejected_total", &[]).await, Some(8.0));
+        assert_eq!(tocsin.metric("tocsin_pushes_rejected_total", &[]).await, Some(7.0));
         tocsin.wait_for_log(&["WARN", "discarded a file in the spool", "UID"]).await;
         assert!(!tocsin.log().contains("hunter2"), "{}", tocsin.log());
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn only_the_user_whose_run_failed_resolves_it() {
+    with_spool(module_path!(), "only_the_user_whose_run_failed_resolves_it", async {
+        let mut tocsin = on_default_port(TocsinBuilder::forwarding_to(&[])).build();
+        for (uid, job) in [(1001, "false"), (1002, "true")] {
+            run_as(&tocsin, uid, &format!("$WRAP {job}")).await;
+        }
+        tocsin.start().await;
+        wait_until_taken().await;
+        assert_eq!(tocsin.firing("alertname").await, ["Export"]);
+        wait_for_finding(&tocsin, "UID 1002: Export: another user fired this alert").await;
+
+        // A failure of its own does not make the alert the other user's.
+        let printed = run_as(&tocsin, 1002, "$WRAP false; $WRAP true").await;
+        assert!(printed.contains("tocsin alert expire") && !printed.contains(SPOOL), "{printed}");
+        assert_eq!((tocsin.firing("alertname").await.len(), spooled().len()), (1, 0));
+
+        assert_eq!(run_as(&tocsin, 1001, "$WRAP true").await, "");
+        assert_eq!(tocsin.firing("alertname").await, [""; 0]);
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_job_in_a_user_namespace_is_its_outer_users() {
+    with_spool(module_path!(), "a_job_in_a_user_namespace_is_its_outer_users", async {
+        let mut tocsin = on_default_port(TocsinBuilder::forwarding_to(&[])).build();
+        let printed = run_as(&tocsin, 1001, "unshare --map-root-user $WRAP false").await;
+        assert!(printed.contains("The result waits"), "{printed}");
+        run_as(&tocsin, 1002, "unshare --map-root-user $WRAP true").await;
+
+        tocsin.start().await;
+        wait_until_taken().await;
+        assert_eq!(tocsin.firing("alertname").await, ["Export"]);
+        run_as(&tocsin, 1001, "$WRAP true").await;
+        assert_eq!(tocsin.firing("alertname").await, [""; 0]);
+    })
+    .await;
+}
+
+/// The lines that 0.14.0 writes, with shorter annotations.
+#[tokio::test]
+#[ignore = "needs root"]
+async fn the_files_of_0_14_0_are_taken_by_their_times_before_newer_ones() {
+    let name = "the_files_of_0_14_0_are_taken_by_their_times_before_newer_ones";
+    with_spool(module_path!(), name, async {
+        let mut tocsin = on_default_port(TocsinBuilder::new(ROUTING)).build();
+        let setup = r#"cd /var/spool/tocsin
+            at() { date -u -d "$1" +%FT%T.000Z; }
+            line() { echo "[{\"labels\":{\"alertname\":\"$1\",\"instance\":\"db\"},\"annotations\":{\"summary\":\"x\"},$2}]"; }
+            failed() { line $1 "\"startsAt\":\"$(at "$2")\",\"endsAt\":\"$(at 1year)\""; }
+            succeeded() { failed $1 "$2"; line $1 "\"endsAt\":\"$(at "$2 -1minute")\""; }
+            failed Repaired -2hours >0-b; succeeded Repaired -1hour >0-a
+            succeeded Broken -2hours >0-c; failed Broken -1hour >0-d
+            failed RepairedSince -1hour >0-e"#;
+        shell(setup).await;
+        run(&tocsin, "tocsin alert-on-failure RepairedSince instance=db -- true").await;
+
+        tocsin.start().await;
+        wait_until_taken().await;
+        assert_eq!(tocsin.firing("alertname").await, ["Broken"]);
+        assert_eq!(tocsin.metric("tocsin_pushes_rejected_total", &[]).await.unwrap_or(0.0), 0.0);
     })
     .await;
 }
