@@ -43,7 +43,7 @@ use super::v2::intake::{Intake, describe_client};
 use super::v2::push_api::PushApi;
 use super::v2::{alerts, groups, openapi, receivers, silences, status};
 use crate::check::CheckHandle;
-use crate::daemon::Handle;
+use crate::daemon::{Caller, Handle};
 use crate::engine::Pusher;
 use crate::forward::{TOCSIN_ID, TOCSIN_PATH, tocsin_path};
 use crate::model::Matchers;
@@ -315,6 +315,7 @@ impl Api {
         }
 
         let (query, mode) = (uri.query(), intake.mode());
+        let caller = request.extensions().get().copied().unwrap_or(Caller::Anonymous);
         match route {
             Route::Root if accepts_html(headers) => {
                 let settings = self.ui_settings(headers);
@@ -356,7 +357,7 @@ impl Api {
             }
             Route::Silenced => v1::silences::silenced(daemon, tables, headers).await,
             Route::PreviewSilence => {
-                v1::silences::preview(daemon, tables, query, headers, mode).await
+                v1::silences::preview(daemon, tables, query, headers, mode, caller).await
             }
             Route::Matchers => v1::matchers::parse(query, headers, mode).await,
             Route::Routes => v1::routes::show(daemon, query, headers, mode).await,
@@ -374,10 +375,10 @@ impl Api {
             Route::GetSilences => silences::list(daemon, query, mode).await,
             Route::PostSilences => {
                 let user = self.user(headers);
-                silences::post(daemon, limits, request, user).await
+                silences::post(daemon, limits, request, user, caller).await
             }
             Route::GetSilence => silences::get(daemon, silence_id(uri.path())).await,
-            Route::DeleteSilence => silences::delete(daemon, silence_id(uri.path())).await,
+            Route::DeleteSilence => silences::delete(daemon, silence_id(uri.path()), caller).await,
             Route::OpenApi => openapi::document(&self.config.route_prefix),
             Route::PostAlerts => intake.post(PushApi::V2, daemon, limits, metrics, request).await,
             Route::PostAlertsV1 => intake.post(PushApi::V1, daemon, limits, metrics, request).await,
@@ -612,7 +613,14 @@ async fn handle_guarded(server: &Server, request: Request<Incoming>, peer: Peer)
         (Peer::Tcp(client), Some(server)) => Some(Loopback { client, server }),
         _ => None,
     };
-    let handler = |request, has_login: bool| api.handle(request, loopback.filter(|_| !has_login));
+    // The kernel names the user on a Unix socket, and on a loopback port that admits only members.
+    let is_member = loopback.is_some() && api.config.members.is_some();
+    let handler = |mut request: Request<Incoming>, has_login: bool| {
+        if has_login || is_member || matches!(peer, Peer::Unix { .. }) {
+            request.extensions_mut().insert(Caller::Identified);
+        }
+        api.handle(request, loopback.filter(|_| !has_login))
+    };
     let response = web.guard(request, peer, handler).await;
     let status = response.status();
     if has_alerts && matches!(status, StatusCode::UNAUTHORIZED | StatusCode::TOO_MANY_REQUESTS) {

@@ -58,7 +58,7 @@ pub(super) fn open_listener(
 ) -> Option<Finding> {
     let address = listeners.iter().find(|address| !address.ip().to_canonical().is_loopback())?;
     let mut entries = file?.alerting.alertmanagers.iter();
-    entries.find(|entry| entry.http_client.has_credentials() || entry.sigv4.is_some())?;
+    entries.find(|entry| entry.has_credentials())?;
 
     // With an invalid file, the server keeps its last settings.
     let web = options
@@ -75,9 +75,7 @@ pub(super) fn open_listener(
     }
 
     Some(Finding::warning(
-        format!(
-            "anyone who reaches {address} can push and silence with tocsin's credentials for Alertmanager"
-        ),
+        format!("anyone who reaches {address} can push with tocsin's credentials for Alertmanager"),
         "Require a password or a client certificate with --web.config.file.",
     ))
 }

@@ -70,7 +70,7 @@ impl Unack {
             println!("{}", printable(&text));
         }
 
-        println!("The next flush notifies again.");
+        println!("The next flush notifies again, unless the acknowledgement was under 30s old.");
         Ok(ExitCode::SUCCESS)
     }
 }

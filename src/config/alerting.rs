@@ -52,6 +52,15 @@ pub struct AlertmanagerConfig {
 }
 
 impl AlertmanagerConfig {
+    /// Returns true if its requests may do what an anonymous client's may not. Any header but the
+    /// tenant's can be an API key.
+    pub(crate) fn has_credentials(&self) -> bool {
+        let mut headers = self.http_client.http_headers.iter();
+        self.http_client.has_credentials()
+            || self.sigv4.is_some()
+            || headers.any(|header| !header.name.eq_ignore_ascii_case(tenant::TENANT_HEADER))
+    }
+
     /// Identifies the entry. Entries with the same hash form one set.
     #[must_use]
     pub fn hash(&self) -> ConfigHash {

@@ -22,7 +22,7 @@ pub(crate) mod watchdogs;
 
 pub use crate::net::clock;
 pub(crate) use backup::alertmanagers::logs::Summary as ConfirmationSummary;
-pub use backup::alertmanagers::{UpstreamSilences, UpstreamStatus};
+pub use backup::alertmanagers::{Caller, UpstreamSilences, UpstreamStatus};
 pub(crate) use backup::prometheus::PolledRules;
 #[cfg(test)]
 pub(crate) use backup::prometheus::{SimulatedPolls, unproven_entry};

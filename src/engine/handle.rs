@@ -80,6 +80,7 @@ impl Engine {
             | DeliveryInput::Stopping
             | DeliveryInput::DirectPath(_)
             | DeliveryInput::SilenceGone(_)
+            | DeliveryInput::SilenceNote(_)
             | DeliveryInput::SilenceOwners(_)
             | DeliveryInput::Overdue(_)
             | DeliveryInput::Evidence(_)
@@ -247,6 +248,7 @@ impl Engine {
             | DeliveryInput::ReceiversReloaded
             | DeliveryInput::Stopping
             | DeliveryInput::SilenceGone(_)
+            | DeliveryInput::SilenceNote(_)
             | DeliveryInput::SilenceOwners(_) => {}
         }
     }

@@ -13,6 +13,7 @@ use super::backup::need::stored_evidence::EvidenceChanges;
 use super::backup::outcome::open::FactChanges;
 use super::cluster::Cluster;
 use super::forwarding::routing::Routing;
+use super::mute::owners::SilenceNote;
 use super::mute::silence::{SilenceChange, SilenceError};
 use super::routing::plan::Plan;
 use super::store::claim::Claim;
@@ -181,6 +182,8 @@ pub enum DeliveryInput {
     /// The entries of `alertmanagers` that own each of these silences. It
     /// precedes a new silence, which would otherwise mute the alerts of all entries for a moment.
     SilenceOwners(Vec<(SmolStr, BTreeSet<EntryKey>)>),
+    /// What else tocsin has learned about where silences come from.
+    SilenceNote(SilenceNote),
     /// With a backup: alerts have become overdue at an entry, or have ceased to be.
     Overdue(OverdueChanges),
     /// With a backup: what else a round of confirmation has learned.

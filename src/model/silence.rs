@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::matcher_sets::advice;
-use super::{MatcherSets, Timestamp};
+use super::{MatcherSets, Timestamp, truncate_for_display};
 
 /// One version of a silence, as the store, API v2 and the cluster exchange it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,6 +108,15 @@ impl Silence {
     pub(crate) fn warning(&self, now: Timestamp) -> Option<String> {
         let is_expired = self.api_state_at(now) == SilenceState::Expired;
         if is_expired { None } else { self.matcher_sets.compiled().warning() }
+    }
+
+    /// ` by ana`, or nothing for a silence without an author.
+    pub(crate) fn by(author: &str) -> String {
+        if author.is_empty() {
+            String::new()
+        } else {
+            format!(" by {}", truncate_for_display(author))
+        }
     }
 
     /// Returns true for an acknowledgement. It covers the matching alerts that were already firing

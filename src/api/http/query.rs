@@ -36,7 +36,7 @@ pub(crate) async fn run_filter_query<T: Send + 'static>(
     query: Query,
     work: impl FnOnce(Query) -> Result<T, Box<Response>> + Send + 'static,
 ) -> Result<T, Box<Response>> {
-    let has_regex = ["filter", "typed", "search"]
+    let has_regex = ["filter", "typed", "search", "silence"]
         .iter()
         .any(|name| query.values(name).any(|text| text.contains('~')));
     let limit = if has_regex { &REGEX_QUERIES } else { &PLAIN_QUERIES };
@@ -80,7 +80,7 @@ impl Query {
         )
     }
 
-    fn values<'a>(&'a self, name: &'a str) -> impl DoubleEndedIterator<Item = &'a str> {
+    pub(crate) fn values<'a>(&'a self, name: &'a str) -> impl DoubleEndedIterator<Item = &'a str> {
         self.0
             .iter()
             .filter(move |(parameter, _)| parameter == name)

@@ -1,5 +1,6 @@
-//! Finds the matchers that acknowledge some firing alerts and no others.
+//! Finds the matchers that acknowledge or silence some firing alerts and no others.
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashSet};
 
 use serde::Serialize;
@@ -12,22 +13,42 @@ const MAX_SEPARATE: usize = 20;
 const MAX_SETS: usize = 200;
 /// How many matchers may keep other alerts out of a shared acknowledgement.
 const MAX_EXCLUSIONS: usize = 100;
+/// The longest list of label values in an acknowledgement. Its regex is well within a silence's limit.
+const MAX_ACKNOWLEDGEMENT_BYTES: usize = 16 << 10;
+/// The same for a silence, whose form has its matchers in URLs.
+pub(super) const MAX_SILENCE_BYTES: usize = 2 << 10;
+/// Alerts can have any number of label names between them.
+const MAX_NAMES: usize = 32;
 
 /// A matcher of an API v2 silence.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ExactMatcher<'a> {
     name: &'a str,
-    value: &'a str,
+    value: Cow<'a, str>,
     is_equal: bool,
     is_regex: bool,
 }
 
 impl<'a> ExactMatcher<'a> {
     fn new((name, value): (&'a str, &'a str), is_equal: bool) -> Self {
-        Self { name, value, is_equal, is_regex: false }
+        Self { name, value: value.into(), is_equal, is_regex: false }
     }
 
+    fn one_of(name: &'a str, values: &BTreeSet<&'a str>) -> Self {
+        if let (1, Some(value)) = (values.len(), values.first()) {
+            return Self::new((name, value), true);
+        }
+        let escaped = values.iter().map(|value| regex_syntax::escape(value).replace(r"\-", "-"));
+        Self {
+            name,
+            value: Vec::from_iter(escaped).join("|").into(),
+            is_equal: true,
+            is_regex: true,
+        }
+    }
+
+    /// Only for a matcher that is no regex.
     fn matches(&self, labels: &LabelSet) -> bool {
         (labels.get(self.name).unwrap_or_default() == self.value) == self.is_equal
     }
@@ -41,7 +62,8 @@ pub(super) fn matcher_sets<'a>(
     others: &[&'a LabelSet],
 ) -> (Vec<Vec<ExactMatcher<'a>>>, usize) {
     if chosen.len() > MAX_SEPARATE
-        && let Some(shared) = shared(chosen, common, others)
+        && let Some(shared) =
+            shared(chosen, common, others).or_else(|| listed(chosen, common, others))
     {
         return (vec![shared], chosen.len());
     }
@@ -87,4 +109,51 @@ fn shared<'a>(
     }
     let equal = common.iter().map(|label| ExactMatcher::new(label, true));
     (!common.is_empty()).then(|| equal.chain(exclusions).collect())
+}
+
+/// The common labels, and lists of the other labels' values. `None` if they match one of `others`.
+fn listed<'a>(
+    chosen: &[&'a LabelSet],
+    common: &'a LabelSet,
+    others: &[&'a LabelSet],
+) -> Option<Vec<ExactMatcher<'a>>> {
+    let (lists, is_exact) = narrowing(chosen, others.to_vec(), MAX_ACKNOWLEDGEMENT_BYTES);
+    let equal = common.iter().map(|label| ExactMatcher::new(label, true));
+    (is_exact && !common.is_empty()).then(|| equal.chain(lists).collect())
+}
+
+/// Matchers that match all `chosen` alerts and few `others`, and whether they match none of those.
+/// Each lists the values that the chosen have for one label, in at most `max_bytes`.
+pub(super) fn narrowing<'a>(
+    chosen: &[&'a LabelSet],
+    mut others: Vec<&'a LabelSet>,
+    max_bytes: usize,
+) -> (Vec<ExactMatcher<'a>>, bool) {
+    let value = |labels: &'a LabelSet, name| labels.get(name).unwrap_or_default();
+    let mut names = BTreeSet::new();
+    for (name, _) in chosen.iter().chain(&others).flat_map(|labels| labels.iter()) {
+        if names.len() < MAX_NAMES {
+            names.insert(name);
+        }
+    }
+    let lists = names
+        .into_iter()
+        .map(|name| (name, BTreeSet::from_iter(chosen.iter().map(|labels| value(labels, name)))));
+    let fits =
+        |values: &BTreeSet<&str>| values.iter().map(|it| it.len() + 1).sum::<usize>() <= max_bytes;
+    let lists = Vec::from_iter(lists.filter(|(_, values)| !values.is_empty() && fits(values)));
+
+    // The list that excludes the most comes first, and of two such lists the shorter.
+    let mut matchers = Vec::new();
+    loop {
+        let left = |(name, values): &(&'a str, BTreeSet<&str>)| {
+            others.iter().filter(|labels| values.contains(value(labels, name))).count()
+        };
+        let best = lists.iter().min_by_key(|list| (left(list), list.1.len()));
+        let Some((name, values)) = best.filter(|list| left(list) < others.len()) else {
+            return (matchers, others.is_empty());
+        };
+        others.retain(|labels| values.contains(value(labels, name)));
+        matchers.push(ExactMatcher::one_of(name, values));
+    }
 }

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use http::HeaderMap;
 use serde_json::{Value, json};
 
-use super::ack_matchers::matcher_sets;
+use super::ack_matchers::{MAX_SILENCE_BYTES, matcher_sets, narrowing};
 use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
 use super::error::{respond, shutting_down};
 use super::groups::{in_row, outcomes, parse_states};
 use super::notifications::notifications;
+use super::params;
 use super::selection::Selection;
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
@@ -48,7 +49,7 @@ pub(crate) async fn list(
                 found.retain(|index| {
                     wanted.contains(&table.live.alerts[*index].alert.fingerprint())
                 });
-            } else {
+            } else if text("silence").is_none() {
                 // tocsin sends no more notifications for these.
                 found.retain(|index| !table.live.alerts[*index].has_timed_out);
             }
@@ -58,11 +59,17 @@ pub(crate) async fn list(
             if let Some(id) = text("acknowledgement") {
                 found.retain(|index| was_acknowledged_by(&table, *index, id));
             }
-            if let Some(row) = text("row") {
-                found = in_row(&table, &found, text("group"), row);
+            let rows = Vec::from_iter(query.values("row").filter(|key| !key.is_empty()));
+            if !rows.is_empty() {
+                found = in_row(&table, &found, text("group"), &rows);
             }
 
-            Ok(render(&table, &found, states.is_some()).to_string().into())
+            let mut body = render(&table, &found, states.is_some());
+            if text("silence").is_some() {
+                let matched = Selection::matching(params::matchers(&query, "silence", mode)?);
+                body["toSilence"] = to_silence(&table, &found, &matched.find(&table)?);
+            }
+            Ok(body.to_string().into())
         })
     });
     respond(headers, result.await)
@@ -132,6 +139,15 @@ fn to_acknowledge(table: &AlertTable, chosen: &[usize]) -> Value {
     let (sets, covered) = matcher_sets(&labels, &common, &others);
     let left = ordered[covered..].iter().filter(|index| !is_acknowledged(**index)).count();
     json!({ "matcherSets": sets, "alerts": covered, "left": left })
+}
+
+/// The matchers that narrow a silence from the `matched` alerts to the `chosen` ones, which are
+/// ascending.
+fn to_silence(table: &AlertTable, chosen: &[usize], matched: &[usize]) -> Value {
+    let labels = |index: &usize| &table.live.alerts[*index].alert.labels;
+    let others = matched.iter().filter(|index| chosen.binary_search(index).is_err()).map(labels);
+    let chosen = Vec::from_iter(chosen.iter().map(labels));
+    json!(narrowing(&chosen, others.collect(), MAX_SILENCE_BYTES).0)
 }
 
 /// The earliest escalation that is still to come, or null.

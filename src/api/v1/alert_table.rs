@@ -12,8 +12,8 @@ use crate::api::http::cache::ResponseCache;
 use crate::api::http::response::Response;
 use crate::daemon::{ConfirmationSummary, Handle, UpstreamSilences};
 use crate::engine::{
-    LiveAlert, LiveGroup, LiveMember, Mode, MuteReason, Paging, StatusView, Target, Withheld,
-    muted_in_all,
+    LiveAlert, LiveGroup, LiveMember, Mode, MuteReason, Paging, SilenceReach, StatusView, Target,
+    Withheld, muted_in_all,
 };
 use crate::model::{
     Alert, AlertId, Confirmation, ConfirmationState, LabelSet, Silence, Timestamp, UpstreamMute,
@@ -227,7 +227,12 @@ impl AlertTable {
 
             entries.push(Entry {
                 state: match &held {
-                    Some(MuteReason::Silenced(_)) => AlertState::Silenced,
+                    Some(MuteReason::Silenced(_)) if is_silenced(&live, alert) => {
+                        AlertState::Silenced
+                    }
+                    Some(MuteReason::Silenced(_)) => {
+                        muted_upstream(states).unwrap_or(AlertState::Firing)
+                    }
                     Some(MuteReason::Inhibited(_)) => AlertState::Inhibited,
                     None if is_muted => AlertState::Muted,
                     None if let Some(state) = muted_by_copy(live.withheld(alert.id)) => state,
@@ -434,6 +439,18 @@ pub(super) fn who_notifies(live: &StatusView) -> &'static str {
         Mode::Backup if !live.is_idle => Mode::Always.who(),
         mode => mode.who(),
     }
+}
+
+/// Returns false if an alert's silences mute only tocsin, so that an Alertmanager still pages. An alert
+/// that needs the backup gets no page from one, so there a handover may still be waiting.
+fn is_silenced(live: &StatusView, alert: &LiveAlert) -> bool {
+    let Some(table) = live.delivery.as_ref().map(|delivery| delivery.silences()) else {
+        return true;
+    };
+    let silences = live.silences(alert);
+    let is_waiting = |it: &&Arc<Silence>| table.owners().reach(it) == SilenceReach::Waiting;
+    table.mute_alertmanagers(&silences, &alert.alert.labels)
+        || (!alert.is_covered && silences.iter().any(is_waiting))
 }
 
 /// Returns the state of an alert that the copy of the Alertmanagers' rules mutes in an outage.

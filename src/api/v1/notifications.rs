@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Serialize, Serializer};
 
-use super::alert_table::{AlertTable, Entry, who_notifies};
+use super::alert_table::{AlertState, AlertTable, Entry, who_notifies};
 use crate::engine::{
     ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus, Root, Withheld,
 };
@@ -84,6 +84,9 @@ struct Summary {
     outside: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     silence: Option<Arc<str>>,
+    /// Why that silence does not mute the Alertmanagers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<Arc<str>>,
     /// The latest notification or acknowledgement.
@@ -122,7 +125,7 @@ pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notifi
         if is_forwarded || has_both_paths {
             add_alertmanagers(&mut upstream, table, alert);
         }
-        if entry.held.is_none() || has_both_paths {
+        if entry.held.is_none() || entry.state == AlertState::Firing || has_both_paths {
             add_confirmations(&mut upstream, table.confirmations(alert), alert.facts.as_deref());
         }
     }
@@ -236,7 +239,9 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
                 (summary.until, summary.silence) =
                     (Some(silence.ends_at), Some(silence.id.as_str().into()));
             }
-            return false;
+            let owners = table.live.delivery.as_ref().map(|it| it.silences().owners());
+            summary.note = owners.and_then(|it| it.reach(silence).note()).or(summary.note);
+            return entry.state == AlertState::Firing;
         }
         Some(MuteReason::Inhibited(by)) => {
             count(summaries, LineState::Inhibited, by.name());

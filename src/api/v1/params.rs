@@ -13,7 +13,16 @@ use crate::model::{MatcherMode, Matchers, RegexBudget, Timestamp};
 
 /// Parses the `filter` parameter as a list of matchers.
 pub(crate) fn filter(query: &Query, mode: MatcherMode) -> Result<Matchers, Box<Response>> {
-    let filter = query.last("filter").unwrap_or_default();
+    matchers(query, "filter", mode)
+}
+
+/// Parses a query parameter that has a list of matchers.
+pub(super) fn matchers(
+    query: &Query,
+    name: &str,
+    mode: MatcherMode,
+) -> Result<Matchers, Box<Response>> {
+    let filter = query.last(name).unwrap_or_default();
     if filter.trim().is_empty() {
         return Ok(Matchers::default());
     }

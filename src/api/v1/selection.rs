@@ -34,6 +34,10 @@ impl Selection {
         })
     }
 
+    pub(super) const fn matching(matchers: Matchers) -> Self {
+        Self { matchers, text: String::new(), receiver: None }
+    }
+
     /// Returns the indexes of the selected alerts.
     pub(super) fn find(&self, table: &AlertTable) -> Result<Vec<usize>, Box<Response>> {
         let started = Instant::now();

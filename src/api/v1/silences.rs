@@ -1,6 +1,7 @@
 //! The alerts that existing silences match (`GET /api/v1/silenced`), and those that a new silence
 //! would match (`GET /api/v1/preview/silence`).
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -13,7 +14,8 @@ use super::error::{respond, shutting_down};
 use super::selection::Selection;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
-use crate::daemon::{Handle, clock};
+use crate::daemon::{Caller, Handle, clock};
+use crate::engine::MuteReason;
 use crate::model::{GettableSilence, MatcherMode, Silence, truncate_for_display, ui_url};
 use crate::views::explain::host;
 
@@ -66,7 +68,9 @@ fn count(table: &AlertTable) -> Counts<'_> {
                 *counts.acknowledged.entry(&acknowledgement.id).or_default() += 1;
             }
         }
-        if entry.state != AlertState::Silenced {
+        if entry.state != AlertState::Silenced
+            && !matches!(entry.held, Some(MuteReason::Silenced(_)))
+        {
             continue;
         }
 
@@ -74,8 +78,19 @@ fn count(table: &AlertTable) -> Counts<'_> {
         silences.extend(table.upstream.iter().flat_map(|upstream| upstream.muting(&alert.alert)));
         // A handed-over copy has its original's end, to the millisecond.
         let end = |silence: &Silence| silence.ends_at.unix_millis();
-        let last_end = silences.iter().map(|silence| end(silence)).max();
-        for silence in silences {
+        silences.sort_by_key(|silence| Reverse(end(silence)));
+
+        // A local silence does not outlast one that keeps Alertmanager from paging.
+        let own = table.live.delivery.as_ref().map(|delivery| delivery.silences());
+        let suffice = |count| {
+            own.is_none_or(|it| it.mute_alertmanagers(&silences[..count], &alert.alert.labels))
+        };
+        let muted_until = (1..=silences.len())
+            .find(|count| suffice(*count))
+            .map(|count| end(silences[count - 1]));
+        for silence in &silences {
+            let is_complete = own.is_none_or(|own| own.owners().is_complete(silence));
+            let last_end = if is_complete { muted_until } else { Some(end(silences[0])) };
             *counts.alerts.entry(&silence.id).or_default() += 1;
             if Some(end(silence)) < last_end {
                 *counts.outlasted.entry(&silence.id).or_default() += 1;
@@ -112,9 +127,11 @@ pub(crate) async fn preview(
     query: Option<&str>,
     headers: &HeaderMap,
     mode: MatcherMode,
+    caller: Caller,
 ) -> Response {
     let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
     let entries = daemon.one_alertmanager_per_entry().await;
+    let handover = daemon.handover_notice(caller).await;
     let query = Query::new(query);
     let result = run_query(move || {
         let table = table();
@@ -139,7 +156,9 @@ pub(crate) async fn preview(
         let elsewhere: Vec<&str> = elsewhere.map(|url| ui_url(url)).collect();
         let sample = sample.collect::<Vec<_>>();
         let mut body = json!({ "alerts": found.len(), "sample": sample, "elsewhere": elsewhere });
-        if table.live.has_both_paths() {
+        if let Some(handover) = handover {
+            body["handover"] = json!(handover);
+        } else if table.live.has_both_paths() {
             body["unmuted"] = entries.iter().map(|(url, _)| ui_url(url)).collect();
             let logins = entries.iter().filter_map(|(url, it)| Some((ui_url(url), it.as_deref()?)));
             body["httpConfigs"] = logins.collect();

@@ -12,7 +12,7 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::request_body::BodyLimits;
 use crate::api::http::response::{self, Response};
 use crate::api::http::stream;
-use crate::daemon::{Handle, SilenceEditError, clock};
+use crate::daemon::{Caller, Handle, SilenceEditError, clock};
 use crate::engine::{DeliveryView, SilenceError, SilenceQuery};
 use crate::model::{
     GettableSilence, MatcherMode, RegexBudget, Silence, SilenceMatcher, SilenceState, Timestamp,
@@ -64,12 +64,15 @@ pub async fn list_from(
     if let Some(rejection) = silences.iter().find_map(|silence| check_matcher_sets(silence)) {
         return rejection;
     }
-    stream::list(silences.into_iter(), move |silence, json| push_silence(&silence, now, json))
+    stream::list(silences.into_iter(), move |silence, json| {
+        push_silence(&view, &silence, now, json)
+    })
 }
 
-/// Appends a silence in Alertmanager's format, with a `warning` if it does not fully apply. Its
-/// state cannot say so, because clients reject unknown states.
-fn push_silence(silence: &Silence, now: Timestamp, json: &mut Vec<u8>) {
+/// Appends a silence in Alertmanager's format, with a `warning` if it does not fully apply, and a
+/// `note` if it does not mute the Alertmanagers. Its state cannot say so, because clients reject
+/// unknown states.
+fn push_silence(view: &DeliveryView, silence: &Silence, now: Timestamp, json: &mut Vec<u8>) {
     #[derive(Serialize)]
     struct Listed {
         #[serde(flatten)]
@@ -78,7 +81,11 @@ fn push_silence(silence: &Silence, now: Timestamp, json: &mut Vec<u8>) {
         warning: Option<String>,
     }
     let warning = silence.warning(now);
-    push_json(&Listed { silence: GettableSilence::new(silence, now), warning }, json);
+    let note = view.silences().owners().reach(silence).note();
+    let note =
+        note.filter(|_| silence.api_state_at(now) != SilenceState::Expired).map(str::to_owned);
+    let silence = GettableSilence { note, ..GettableSilence::new(silence, now) };
+    push_json(&Listed { silence, warning }, json);
 }
 
 /// Far above the size limit of a silence, which gives the more specific error.
@@ -92,6 +99,7 @@ pub(crate) async fn post(
     limits: &BodyLimits,
     request: Request<impl IncomingBody>,
     user: Option<String>,
+    caller: Caller,
 ) -> Response {
     if let Some(rejection) = response::check_content_type(request.headers()) {
         return rejection;
@@ -118,7 +126,15 @@ pub(crate) async fn post(
     if let Some(user) = user {
         silence.created_by = user;
     }
-    set_response(daemon.set_silence(silence).await)
+
+    let result = daemon.set_silence(silence, caller).await;
+    if let Ok(id) = &result
+        && let Some(warning) = daemon.handover_warning(id).await
+    {
+        let body = json!({ "silenceID": id.as_str(), "warning": warning });
+        return response::json(StatusCode::OK, format!("{body}\n"));
+    }
+    set_response(result)
 }
 
 /// The response to a request that sets a silence.
@@ -129,6 +145,9 @@ pub fn set_response(result: Result<SmolStr, SilenceEditError>) -> Response {
         }
         Err(SilenceEditError::Rejected(error @ SilenceError::NotFound)) => {
             response::json_string(StatusCode::NOT_FOUND, &error.to_string())
+        }
+        Err(SilenceEditError::Rejected(error @ SilenceError::Anonymous)) => {
+            response::json_string(StatusCode::FORBIDDEN, &error.to_string())
         }
         Err(SilenceEditError::Rejected(error)) => {
             response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
@@ -157,6 +176,7 @@ pub(crate) async fn get(daemon: &Handle, id: &str) -> Response {
     if let Some(rejection) = check_id(id) {
         return rejection;
     }
+    daemon.refresh_silence(id).await;
     let Some(view) = daemon.delivery().await else { return response::no_alertmanager_config() };
     let Some(silence) = view.silences().get(id) else {
         return response::empty(StatusCode::NOT_FOUND);
@@ -165,13 +185,13 @@ pub(crate) async fn get(daemon: &Handle, id: &str) -> Response {
         return rejection;
     }
     let mut json = Vec::new();
-    push_silence(silence, clock::now(), &mut json);
+    push_silence(&view, silence, clock::now(), &mut json);
     json.push(b'\n');
     response::json(StatusCode::OK, json)
 }
 
 /// Expires a silence, and responds once that is durable. An expired silence is left unchanged.
-pub(crate) async fn delete(daemon: &Handle, id: &str) -> Response {
+pub(crate) async fn delete(daemon: &Handle, id: &str, caller: Caller) -> Response {
     let id = &percent_decode_str(id).decode_utf8_lossy();
     if let Some(rejection) = check_id(id) {
         return rejection;
@@ -179,15 +199,12 @@ pub(crate) async fn delete(daemon: &Handle, id: &str) -> Response {
     if daemon.alertmanager_config().is_none() {
         return response::no_alertmanager_config();
     }
-    match daemon.expire_silence(SmolStr::new(id)).await {
+    match daemon.expire_silence(SmolStr::new(id), caller).await {
         Ok(()) => response::empty(StatusCode::OK),
-        Err(error @ SilenceEditError::Rejected(SilenceError::Copied)) => {
-            response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
+        Err(SilenceEditError::Rejected(SilenceError::NotFound)) => {
+            response::empty(StatusCode::NOT_FOUND)
         }
-        Err(SilenceEditError::Rejected(_)) => response::empty(StatusCode::NOT_FOUND),
-        Err(error @ SilenceEditError::Stopping) => {
-            response::json_string(StatusCode::SERVICE_UNAVAILABLE, &error.to_string())
-        }
+        Err(error) => set_response(Err(error)),
     }
 }
 

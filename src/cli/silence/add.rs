@@ -49,12 +49,14 @@ pub(in crate::cli) struct Add {
     require_comment: bool,
 }
 
-/// The Alertmanagers that a silence in tocsin does not mute.
+/// What a silence in tocsin does in the Alertmanagers.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Unmuted {
-    #[serde(rename = "unmuted")]
-    urls: Vec<String>,
+struct Preview {
+    /// With a backup, a sentence about the handover.
+    handover: Option<String>,
+    /// With only local routes, the URLs of the Alertmanagers that it does not mute.
+    unmuted: Option<Vec<String>>,
     /// The content of an `--http.config.file`, by URL.
     #[serde(default)]
     http_configs: BTreeMap<String, String>,
@@ -99,9 +101,13 @@ impl Add {
         Ok(code)
     }
 
-    /// Beside local routes, the Alertmanagers page on their own and know nothing of the silence.
+    /// Says whether the silence reaches the Alertmanagers. If not, they page on their own.
     fn point_to_alertmanagers(&self) {
-        let Some(Unmuted { mut urls, http_configs }) = self.unmuted_alertmanagers() else { return };
+        let Some(Preview { handover, unmuted, http_configs }) = self.preview() else { return };
+        if let Some(sentence) = handover {
+            eprintln!("{}", printable_line(&sentence));
+        }
+        let Some(mut urls) = unmuted else { return };
         if urls.is_empty() {
             urls.push("THEIR-URL".to_owned());
         }
@@ -124,11 +130,10 @@ impl Add {
         }
     }
 
-    /// `None` if the silence covers every path. An Alertmanager lacks this API, so an error is
-    /// nothing to report.
-    fn unmuted_alertmanagers(&self) -> Option<Unmuted> {
+    /// An Alertmanager lacks this API, so an error is nothing to report.
+    fn preview(&self) -> Option<Preview> {
         let preview = self.amtool.connection()?.get_ok("/api/v1/preview/silence", &[]).ok()?;
-        Unmuted::deserialize(&preview).ok()
+        Preview::deserialize(&preview).ok()
     }
 
     /// The arguments that describe the silence. The others may hold tocsin's credentials.

@@ -46,13 +46,14 @@ pub(super) fn render(
     Ok(table.text())
 }
 
-/// Marks acknowledgements, which suppress only repeat notifications.
+/// Marks acknowledgements, which suppress only repeat notifications, and silences that do not mute
+/// the Alertmanagers.
 fn comment(silence: &GettableSilence) -> String {
     let is_acknowledgement = silence.annotations.contains_key(ACKNOWLEDGEMENT);
-    if is_acknowledgement {
-        return format!("(acknowledgement) {}", silence.comment).trim_end().to_owned();
+    match is_acknowledgement.then_some("acknowledgement").or(silence.note.as_deref()) {
+        Some(mark) => format!("({mark}) {}", silence.comment).trim_end().to_owned(),
+        None => silence.comment.clone(),
     }
-    silence.comment.clone()
 }
 
 fn texts(matchers: &[ApiMatcher]) -> Vec<String> {

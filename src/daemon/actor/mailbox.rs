@@ -7,6 +7,7 @@ use std::time::Duration;
 use smol_str::SmolStr;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use crate::daemon::Caller;
 use crate::daemon::expected_alerts::monitor::Monitor;
 use crate::daemon::receiver_tests::ReceiverUpdate;
 use crate::daemon::storage::state_files::SharedState;
@@ -68,10 +69,12 @@ pub(crate) enum Command {
     Input(Input),
     SetSilence {
         silence: Box<Silence>,
+        caller: Caller,
         reply: oneshot::Sender<SilenceResult>,
     },
     ExpireSilence {
         id: SmolStr,
+        caller: Caller,
         reply: oneshot::Sender<SilenceResult>,
     },
     Backlog {
@@ -166,13 +169,22 @@ impl EngineHandle {
     }
 
     /// Creates or updates a silence. The change is not durable yet when this returns.
-    pub(crate) async fn set_silence(&self, silence: Silence) -> Option<SilenceResult> {
-        self.request(|reply| Command::SetSilence { silence: Box::new(silence), reply }).await
+    pub(crate) async fn set_silence(
+        &self,
+        silence: Silence,
+        caller: Caller,
+    ) -> Option<SilenceResult> {
+        self.request(|reply| Command::SetSilence { silence: Box::new(silence), caller, reply })
+            .await
     }
 
     /// Expires a silence. The change is not durable yet when this returns.
-    pub(crate) async fn expire_silence(&self, id: SmolStr) -> Option<SilenceResult> {
-        self.request(|reply| Command::ExpireSilence { id, reply }).await
+    pub(crate) async fn expire_silence(
+        &self,
+        id: SmolStr,
+        caller: Caller,
+    ) -> Option<SilenceResult> {
+        self.request(|reply| Command::ExpireSilence { id, caller, reply }).await
     }
 
     /// Replaces the set of discovered Alertmanagers.

@@ -9,14 +9,20 @@ use tokio::sync::Semaphore;
 
 use super::Handle;
 use crate::daemon::actor::mailbox::SilenceResult;
-use crate::daemon::backup::alertmanagers::UpstreamSilences;
+use crate::daemon::backup::alertmanagers::{Caller, UpstreamSilences};
 use crate::daemon::clock;
-use crate::engine::{DeliveryActivity, DeliveryView, SilenceError};
+use crate::engine::{DeliveryActivity, DeliveryView, SilenceError, SilenceOrigin, SilenceReach};
 use crate::model::{Silence, SilenceState, printable_line};
 use crate::net::blocking::run_blocking;
 
 /// How many silences [`Handle::silence_warnings`] names.
 const MAX_WARNINGS: usize = 20;
+
+const HANDED_OVER: &str = "tocsin hands this silence over to Alertmanager, where it mutes every \
+    sender's matching alerts.";
+const WITHHELD: &str = "tocsin cannot identify this client, so it does not hand this silence over \
+    with its credentials, and Alertmanager still pages. Create the silence there, use tocsin's Unix \
+    socket, or require a login with --web.config.file.";
 
 /// Why a silence was not created, updated or expired.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -37,14 +43,19 @@ pub(crate) struct SilenceOrigins {
     expire_upstream: Vec<SmolStr>,
     /// Those of them that only an Alertmanager can edit, too.
     edit_upstream: Vec<SmolStr>,
-    /// A handover gives a silence a second ID. This maps the one to ignore to the one to use.
+    /// A handover or an edit gives a silence a new ID. This maps each ID to ignore to the one to use.
     replaced_by: BTreeMap<SmolStr, SmolStr>,
 }
 
 impl Handle {
     /// Creates a silence, or updates the one with its ID, and waits until the change is durable.
     /// Returns the ID of the resulting silence. A zero start time means now.
-    pub async fn set_silence(&self, silence: Silence) -> Result<SmolStr, SilenceEditError> {
+    pub async fn set_silence(
+        &self,
+        silence: Silence,
+        caller: Caller,
+    ) -> Result<SmolStr, SilenceEditError> {
+        self.refresh_silence(&silence.id).await;
         if !silence.id.is_empty()
             && let Some(view) = self.engine.delivery().await
             && view.silences().get(&silence.id).is_some_and(|old| self.is_read_only(&view, old))
@@ -61,63 +72,99 @@ impl Handle {
             silence
         });
         let silence = compiled.await.map_err(|_stopping| SilenceEditError::Stopping)?;
-        self.await_durable(self.engine.set_silence(silence).await).await
+        self.await_durable(self.engine.set_silence(silence, caller).await).await
     }
 
     /// Expires a silence and waits until the change is durable. Expiring it twice is not an error.
     /// The copy of an Alertmanager's silence is rejected while that Alertmanager works.
-    pub async fn expire_silence(&self, id: SmolStr) -> Result<(), SilenceEditError> {
+    pub async fn expire_silence(
+        &self,
+        id: SmolStr,
+        caller: Caller,
+    ) -> Result<(), SilenceEditError> {
         if let Some(view) = self.engine.delivery().await
             && view.silences().get(&id).is_some_and(|silence| self.belongs_upstream(&view, silence))
         {
             return Err(SilenceError::Copied.into());
         }
-        self.await_durable(self.engine.expire_silence(id).await).await.map(|_id| ())
+        self.await_durable(self.engine.expire_silence(id, caller).await).await.map(|_id| ())
     }
 
-    /// Returns true if only an Alertmanager can edit the silence. Beside local routes, the
-    /// Alertmanagers would never hear of the edit.
+    /// With a backup, brings tocsin's copy of a silence up to date.
+    pub(crate) async fn refresh_silence(&self, id: &str) {
+        if !id.is_empty() {
+            self.upstream.refresh_silence(id).await;
+        }
+    }
+
+    /// With a backup: what a new silence of this client does in the Alertmanagers.
+    pub(crate) async fn handover_notice(&self, caller: Caller) -> Option<&'static str> {
+        let view = self.engine.delivery().await.filter(|view| view.plan().has_backup())?;
+        let is_withheld =
+            caller == Caller::Anonymous && view.silences().owners().have_credentials();
+        Some(if is_withheld { WITHHELD } else { HANDED_OVER })
+    }
+
+    /// Says why, if a silence is withheld from an Alertmanager.
+    pub(crate) async fn handover_warning(&self, id: &str) -> Option<&'static str> {
+        let view = self.engine.delivery().await?;
+        let reach = view.silences().owners().reach(view.silences().get(id)?);
+        (reach == SilenceReach::Withheld).then_some(WITHHELD)
+    }
+
+    /// Returns true if only an Alertmanager can edit the silence. Without a backup, the Alertmanagers
+    /// would never hear of the edit.
     fn is_read_only(&self, view: &DeliveryView, silence: &Silence) -> bool {
-        view.plan().has_only_local_routes() && self.belongs_upstream(view, silence)
+        !view.plan().has_backup() && self.belongs_upstream(view, silence)
     }
 
     /// Returns true if only an Alertmanager can expire the silence.
     fn belongs_upstream(&self, view: &DeliveryView, silence: &Silence) -> bool {
-        let now = clock::now();
-        if silence.is_acknowledgement() || silence.state_at(now) == SilenceState::Expired {
-            return false;
+        let plan = view.plan();
+        match view.silences().owners().origin(&silence.id) {
+            _ if silence.state_at(clock::now()) == SilenceState::Expired => false,
+            SilenceOrigin::Local | SilenceOrigin::Handover { .. } => false,
+            // Its expiry is handed over, so it is allowed whenever the copy mutes a route in use.
+            SilenceOrigin::Copy { was_handed_over } if plan.has_backup() => {
+                !was_handed_over
+                    && !plan.has_local_routes()
+                    && self.engine.notifying() == DeliveryActivity::Inactive
+            }
+            // While no Alertmanager can be read, the copy is all that a user can change.
+            SilenceOrigin::Copy { .. } => {
+                plan.has_local_routes() && self.upstream.can_read_silences()
+            }
         }
-        // While no Alertmanager can be read, the copy is all that a user can change.
-        if view.silences().owners().is_copy(&silence.id) {
-            return self.upstream.can_read_silences();
-        }
-        self.engine.notifying() == DeliveryActivity::Inactive
-            && view.plan().has_backup()
-            && self.upstream.edits.original_id(silence, now).is_none()
     }
 
     /// Tells the Alertmanagers' silences from those that were made in tocsin.
     pub(crate) async fn silence_origins(&self) -> SilenceOrigins {
         let mut origins = SilenceOrigins::default();
         let Some(view) = self.engine.delivery().await else { return origins };
-        let now = clock::now();
-        let is_live = |silence: &Silence| silence.state_at(now) != SilenceState::Expired;
+        let (table, now) = (view.silences(), clock::now());
 
         run_blocking(|| {
-            for (silence, _) in view.silences().iter().filter(|(silence, _)| is_live(silence)) {
+            for (silence, _) in table.iter() {
+                let id = &silence.id;
                 if self.belongs_upstream(&view, silence) {
-                    origins.expire_upstream.push(silence.id.clone());
+                    origins.expire_upstream.push(id.clone());
                 }
                 if self.is_read_only(&view, silence) {
-                    origins.edit_upstream.push(silence.id.clone());
+                    origins.edit_upstream.push(id.clone());
                 }
-                let original = self.upstream.edits.original_id(silence, now);
-                let original = original.and_then(|id| view.silences().get(&id));
-                // Until the handover has finished, an expiry of the original also ends its copies.
-                if let Some(original) = original.filter(|original| original.id != silence.id) {
-                    let (hidden, shown) =
-                        if is_live(original) { (silence, original) } else { (original, silence) };
-                    origins.replaced_by.insert(hidden.id.clone(), shown.id.clone());
+
+                // Until a handover has finished, its original stands for its copies.
+                let original = table
+                    .owners()
+                    .lineage
+                    .predecessor(id)
+                    .filter(|_| table.owners().origin(id).is_copy());
+                let original = original.and_then(|id| table.get(id));
+                let original = original.filter(|it| it.state_at(now) != SilenceState::Expired);
+                if let Some(shown) =
+                    original.or_else(|| table.current(id, now)).filter(|it| it.id != *id)
+                {
+                    origins.replaced_by.insert(id.clone(), shown.id.clone());
                 }
             }
         });

@@ -48,7 +48,7 @@ impl SharedState {
     /// notifications were never sent, and the silences that local routes have copied.
     pub(crate) fn of(delivery: &LocalDelivery) -> Self {
         let owners = delivery.silences().table().owners();
-        let silences = delivery.silences().iter().filter(|(it, _)| !owners.is_copy(&it.id));
+        let silences = delivery.silences().iter().filter(|(it, _)| owners.is_shared(&it.id));
         let log = delivery
             .nflog()
             .sorted()

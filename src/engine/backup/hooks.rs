@@ -166,6 +166,7 @@ impl Engine {
             | DeliveryInput::ReceiversReloaded
             | DeliveryInput::Stopping
             | DeliveryInput::SilenceGone(_)
+            | DeliveryInput::SilenceNote(_)
             | DeliveryInput::SilenceOwners(_) => {}
         }
     }

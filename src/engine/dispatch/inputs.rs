@@ -20,6 +20,7 @@ impl LocalDelivery {
             }
             DeliveryInput::SilenceGone(id) => self.forget_silence(&id, now),
             DeliveryInput::SilenceOwners(owners) => self.silences.set_owners(owners),
+            DeliveryInput::SilenceNote(note) => self.silences.note(note),
             // The engine has applied it, because it needs the store.
             DeliveryInput::Overdue(_)
             | DeliveryInput::Evidence(_)

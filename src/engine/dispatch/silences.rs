@@ -77,12 +77,15 @@ impl LocalDelivery {
             self.outbox.push(Action::Notice(Notice::SilenceRejected { id: id.clone(), error }));
         }
 
+        if self.silences.get(&id).is_none() {
+            self.silences.adopt_if_copy(&silence);
+        }
         let changed = self.silences.merge(silence, expires_at, now);
         if changed && let Some(silence) = self.silences.get(&id).cloned() {
             self.counts.silences_propagated += 1;
             self.check_after(&silence, now);
             self.outbox.reports.note(now, || Report::Silence(Arc::clone(&silence)));
-            if !self.silences.table().owners().is_copy(&id) {
+            if self.silences.table().owners().is_shared(&id) {
                 self.outbox.push(Action::GossipSilence(silence, expires_at));
             }
         }
@@ -91,7 +94,9 @@ impl LocalDelivery {
 
     /// Removes the copies of the Alertmanagers' silences, which no poll would keep up to date.
     pub(super) fn forget_copies(&mut self, now: Timestamp) {
-        for id in Vec::from_iter(self.silences.table().owners().by_id.keys().cloned()) {
+        let owners = self.silences.table().owners();
+        let copies = owners.by_id.keys().filter(|id| owners.origin(id).is_copy());
+        for id in Vec::from_iter(copies.cloned()) {
             self.forget_silence(&id, now);
         }
     }

@@ -1,135 +1,241 @@
-//! Which entries of `alertmanagers` the copied silences belong to. A silence mutes only the alerts
-//! that one of its owners is sent, and is matched on the labels that are sent there.
+//! Which entries of `alertmanagers` have each silence, and when that is enough to mute an alert.
+//!
+//! Suppose that two clusters receive an alert. One has silenced it, and the other is down. The copy
+//! of that silence must not mute the backup, or no one is paged. So copies mute an alert only if
+//! they cover one entry that receives it, and every entry that may page for it. Each is matched on
+//! the labels that are sent there.
+
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
+use super::clusters::{Clusters, EntryStatus};
+use super::origin::{Lineage, SilenceOrigin, SilenceReach};
+use super::silence_table::StoredSilence;
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryKey};
+use crate::engine::routing::plan::Plan;
+use crate::engine::routing::root::Root;
 use crate::model::{LabelSet, PagesMissed, Silence};
+
+/// Records store this type, so the order of its fields is part of the journal format.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct SilenceNote {
+    /// Silences, each with an entry that has listed it. This precedes a new copy, which would
+    /// otherwise pass for one of tocsin's own.
+    pub(crate) listed: Vec<(SmolStr, EntryKey)>,
+    /// Silences, each with the ID that it had before.
+    pub(crate) replaces: Vec<(SmolStr, SmolStr)>,
+    pub(crate) entries: BTreeMap<EntryKey, EntryStatus>,
+}
 
 #[derive(Debug, Clone, Default)]
 pub struct SilenceOwners {
-    /// The entries of the current plan.
-    pub(super) entries: Arc<[AlertmanagerEntry]>,
-    pub(super) has_local_routes: bool,
-    /// Whether only the silences that name `PagesMissed` mute it, as in a backup.
-    pub(super) follows_names: bool,
-    /// By silence ID. A silence that is not in here belongs to all entries.
+    pub(crate) clusters: Clusters,
+    pub(crate) lineage: Lineage,
+    has_local_routes: bool,
+    has_backup: bool,
+    /// Whether only the silences that name `PagesMissed` mute it.
+    follows_names: bool,
+    /// `--silences.copy=false` with two roots.
+    hides_copies: bool,
+    /// The entries that have listed each copy; empty if only a peer has reported it. For a handover,
+    /// the entries that it is meant for, unless those are all.
     pub(in crate::engine) by_id: BTreeMap<SmolStr, BTreeSet<EntryKey>>,
 }
 
 impl SilenceOwners {
+    /// Follows a new plan. Returns true if its entries differ.
+    pub(super) fn set_plan(&mut self, plan: &Plan) -> bool {
+        (self.has_local_routes, self.has_backup) = (plan.has_local_routes(), plan.has_backup());
+        self.follows_names = plan.reports_missed_pages();
+        self.hides_copies = plan.options().hides_copies;
+        let identities =
+            |all: &[AlertmanagerEntry]| Vec::from_iter(all.iter().map(|it| (it.set, it.key)));
+        let has_changed = identities(&self.clusters.entries) != identities(&plan.entries);
+
+        let old = self.entries();
+        let renamed = self.clusters.set_plan(plan);
+        for keys in self.by_id.values_mut().filter(|_| has_changed && !renamed.is_empty()) {
+            // A removed entry's key may pass to the entry that had the same relabeling.
+            let rename = |key: &EntryKey| match renamed.get(key) {
+                None if old.contains(key) => EntryKey::REMOVED,
+                new => *new.unwrap_or(key),
+            };
+            *keys = keys.iter().map(rename).collect();
+        }
+        has_changed
+    }
+
+    pub(crate) fn origin(&self, id: &str) -> SilenceOrigin {
+        match SilenceOrigin::of_id(id) {
+            Some(handover) => handover,
+            None if self.by_id.contains_key(id) => {
+                let original = self.lineage.predecessor(id).and_then(|id| SilenceOrigin::of_id(id));
+                SilenceOrigin::Copy { was_handed_over: original.is_some() }
+            }
+            None => SilenceOrigin::Local,
+        }
+    }
+
+    /// Returns true if a new silence from a peer or a file must be a copy. With a backup, users' silences are
+    /// handovers.
+    pub(in crate::engine) fn is_shared_copy(&self, silence: &Silence) -> bool {
+        self.has_backup
+            && !silence.is_acknowledgement()
+            && self.origin(&silence.id) == SilenceOrigin::Local
+    }
+
+    /// Returns true if peers and the `silences` file get this silence. They learn no origin, so beside
+    /// only local routes, a copy would pass for a local silence.
+    pub(crate) fn is_shared(&self, id: &str) -> bool {
+        self.has_backup || !self.has_local_routes || !self.origin(id).is_copy()
+    }
+
     /// The configured entries.
     pub(crate) fn entries(&self) -> BTreeSet<EntryKey> {
-        self.entries.iter().map(|entry| entry.key).collect()
+        self.clusters.entries.iter().map(|entry| entry.owner).collect()
     }
 
-    /// The configured entries that own a silence. `None` if no owner was ever recorded, and empty
-    /// if the owner is unknown.
-    pub(crate) fn of(&self, id: &str) -> Option<BTreeSet<EntryKey>> {
-        self.by_id.get(id).map(|owners| owners & &self.entries())
+    /// The configured entry with this `ConfigHash`.
+    pub(crate) fn entry(&self, set: [u8; 16]) -> Option<&AlertmanagerEntry> {
+        self.clusters.entries.iter().find(|entry| entry.set == set)
     }
 
-    /// Returns true if a silence beside local routes is an Alertmanager's. tocsin's own have no
-    /// owner there, so a copy must not reach a peer or a file, which would drop its owner.
-    pub(crate) fn is_copy(&self, id: &str) -> bool {
-        self.has_local_routes && self.by_id.contains_key(id)
+    /// The configured entries that have listed a copy, or that a handover is meant for.
+    pub(crate) fn of(&self, id: &str) -> BTreeSet<EntryKey> {
+        match self.by_id.get(id) {
+            Some(keys) => keys & &self.entries(),
+            None if self.origin(id).is_handover() => self.entries(),
+            None => BTreeSet::new(),
+        }
+    }
+
+    /// Returns true if a change of the silence could be sent to an entry that has credentials.
+    pub(crate) fn needs_credentials(&self, id: &str) -> bool {
+        let keys = self.by_id.get(id).filter(|keys| !keys.is_empty());
+        let stays_here = matches!(
+            self.origin(id),
+            SilenceOrigin::Local | SilenceOrigin::Handover { is_anonymous: true }
+        );
+        let mut guarded = self.indexed().filter(|(_, entry)| entry.has_credentials);
+        self.has_backup
+            && !stays_here
+            && guarded.any(|(index, _)| keys.is_none_or(|keys| self.clusters.share(keys, index)))
+    }
+
+    /// Returns true if any entry has credentials.
+    pub(crate) fn have_credentials(&self) -> bool {
+        self.clusters.entries.iter().any(|entry| entry.has_credentials)
+    }
+
+    pub(crate) fn reach(&self, silence: &Silence) -> SilenceReach {
+        let forwards = self.has_backup || self.has_local_routes;
+        match self.origin(&silence.id) {
+            _ if !forwards || silence.is_acknowledgement() => SilenceReach::Complete,
+            SilenceOrigin::Copy { .. } => SilenceReach::Complete,
+            _ if !self.has_backup => SilenceReach::LocalRoutes,
+            SilenceOrigin::Local => SilenceReach::LocalRoutesAndBackup,
+            SilenceOrigin::Handover { is_anonymous } => {
+                let has_copy =
+                    |index| self.lineage.successors(&silence.id).any(|id| self.holds(id, index));
+                let lacking =
+                    self.indexed().filter(|(at, _)| self.holds(&silence.id, *at) && !has_copy(*at));
+                match lacking.map(|(_, entry)| is_anonymous && entry.has_credentials).max() {
+                    None => SilenceReach::Complete,
+                    Some(true) => SilenceReach::Withheld,
+                    Some(false) => SilenceReach::Waiting,
+                }
+            }
+        }
+    }
+
+    pub(crate) fn is_complete(&self, silence: &Silence) -> bool {
+        self.reach(silence) == SilenceReach::Complete
+    }
+
+    /// Returns false if the root ignores a silence because it was made in an Alertmanager.
+    pub(super) fn is_followed_in(&self, root: Root, id: &str) -> bool {
+        let is_theirs = || self.origin(id) == SilenceOrigin::Copy { was_handed_over: false };
+        !(self.hides_copies && root == Root::Second && is_theirs())
     }
 
     /// An alert's labels at each entry that relabels.
     pub(super) fn relabeled(&self, labels: &LabelSet) -> impl Iterator<Item = LabelSet> {
-        self.entries.iter().filter(|it| it.has_rules()).filter_map(|entry| entry.relabel(labels))
+        let relabeling = self.clusters.entries.iter().filter(|entry| entry.has_rules());
+        relabeling.filter_map(|entry| entry.receives(labels))
     }
 
     /// The entries that receive an alert.
     pub(crate) fn receivers(&self, labels: &LabelSet) -> impl Iterator<Item = EntryKey> {
-        self.entries.iter().filter(|entry| !entry.drops(labels)).map(|entry| entry.key)
+        let receiving = self.clusters.entries.iter().filter(|it| it.receives(labels).is_some());
+        receiving.map(|entry| entry.owner)
     }
 
-    /// Returns true if owners can make a difference.
-    pub(super) fn may_drop(&self) -> bool {
-        self.entries.iter().any(AlertmanagerEntry::has_rules)
+    /// Returns true if a silence matches the alert here, or at one entry that has it.
+    pub(super) fn applies(&self, stored: &StoredSilence, labels: &LabelSet) -> bool {
+        let silence = stored.silence();
+        if PagesMissed::of(labels).is_some() {
+            let mut matchers = silence.matcher_sets.iter().flatten();
+            let may_apply = !self.follows_names
+                || silence.is_acknowledgement()
+                || matchers.any(|it| PagesMissed::is_named_by(&it.name, it.kind, &it.value));
+            return may_apply && stored.matches(labels);
+        }
+        if self.clusters.entries.is_empty() || !self.by_id.contains_key(&silence.id) {
+            return stored.matches(labels);
+        }
+
+        let mut holding = self.indexed().filter(|(index, _)| self.holds(&silence.id, *index));
+        if !self.may_relabel() {
+            return holding.next().is_some() && stored.matches(labels);
+        }
+        holding.any(|(_, entry)| entry.receives(labels).is_some_and(|it| stored.matches(&it)))
     }
 
-    /// Returns true if a silence applies to the alert. `matches` evaluates its matchers.
-    pub(super) fn applies(
+    /// Returns true if these silences, each of which applies to the alert, are enough to mute it.
+    pub(super) fn suffice<'a>(
         &self,
-        silence: &Silence,
+        silences: impl Iterator<Item = &'a StoredSilence> + Clone,
         labels: &LabelSet,
-        matches: impl Fn(&LabelSet) -> bool,
     ) -> bool {
-        if PagesMissed::of(labels).is_none() {
-            return self.mutes(&silence.id, labels, matches);
-        }
-
-        let mut matchers = silence.matcher_sets.iter().flatten();
-        let may_apply = !self.follows_names
-            || silence.is_acknowledgement()
-            || matchers.any(|it| PagesMissed::is_named_by(&it.name, it.kind, &it.value));
-        may_apply && matches(labels)
+        silences.clone().next().is_some() && self.unsilenced(silences, labels).next().is_none()
     }
 
-    /// If the silence's owner is unknown, it must match at every entry, because a wrong guess would
-    /// lose a page.
-    fn mutes(&self, id: &str, labels: &LabelSet, matches: impl Fn(&LabelSet) -> bool) -> bool {
-        let Some(keys) = self.by_id.get(id).filter(|_| self.may_drop()) else {
-            return matches(labels);
-        };
-        let matches_at = |it: &AlertmanagerEntry| it.relabel(labels).is_some_and(|it| matches(&it));
-        let mut owners = self.entries.iter().filter(|entry| keys.contains(&entry.key)).peekable();
-        if owners.peek().is_some() {
-            owners.any(matches_at)
-        } else {
-            self.entries.iter().all(matches_at)
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::engine::EntryDefinition;
-    use crate::model::{NameValidation, Regex, RelabelConfig};
-
-    fn keeping(envs: &str) -> AlertmanagerEntry {
-        let rule = RelabelConfig {
-            source_labels: Some(vec!["env".into()]),
-            regex: Some(Regex::relabel(envs).unwrap()),
-            action: Some("keep".parse().unwrap()),
-            ..RelabelConfig::default()
-        };
-        let entry = EntryDefinition::new([0; 16], &[rule], NameValidation::Utf8);
-        EntryDefinition::compile_all(&[entry]).unwrap().remove(0)
+    /// The entries that may page for an alert in spite of these silences, each of which applies to it.
+    pub(super) fn unsilenced<'a>(
+        &self,
+        silences: impl Iterator<Item = &'a StoredSilence> + Clone,
+        labels: &LabelSet,
+    ) -> impl Iterator<Item = &AlertmanagerEntry> {
+        let may_differ = self.clusters.entries.len() > 1 && PagesMissed::of(labels).is_none();
+        let unsilenced = self.indexed().filter(move |&(index, entry)| {
+            let Some(received) = may_differ.then(|| entry.receives(labels)).flatten() else {
+                return false;
+            };
+            let covers = |stored: &StoredSilence| {
+                let id = &stored.silence().id;
+                let is_matched = || !self.may_relabel() || stored.matches(&received);
+                !self.by_id.contains_key(id) || (self.holds(id, index) && is_matched())
+            };
+            !silences.clone().any(covers) && self.clusters.may_page(index, &received)
+        });
+        unsilenced.map(|(_, entry)| entry)
     }
 
-    #[test]
-    fn the_only_entry_gets_tocsins_own_alert_although_its_rule_would_drop_it() {
-        let named = |name| LabelSet::from_iter([("alertname", name)]);
-        assert!(keeping("prod").drops(&named("Down")));
-        assert!(!keeping("prod").drops(&named("RuleEngineSilent")));
+    /// Returns true if the entry with this index has a silence, or is meant to get it.
+    fn holds(&self, id: &str, index: usize) -> bool {
+        self.by_id.get(id).is_none_or(|keys| self.clusters.share(keys, index))
     }
 
-    #[test]
-    fn a_silence_of_an_unknown_or_removed_entry_mutes_only_what_every_entry_receives() {
-        let entries = [keeping("a|shared"), keeping("b|shared")];
-        let by_id = [
-            ("first", vec![entries[0].key]),
-            ("both", vec![entries[0].key, entries[1].key]),
-            ("unknown", vec![]),
-            ("removed", vec![keeping("a").key]),
-        ];
-        let by_id = by_id.map(|(id, keys)| (SmolStr::new(id), BTreeSet::from_iter(keys))).into();
-        let owners = SilenceOwners { entries: entries.into(), by_id, ..SilenceOwners::default() };
-        let muted = |id: &str| {
-            ["a", "b", "shared"]
-                .map(|env| owners.mutes(id, &LabelSet::from_iter([("env", env)]), |_| true))
-        };
-        assert_eq!(muted("first"), [true, false, true]);
-        assert_eq!(muted("both"), [true; 3]);
-        assert_eq!(muted("made in tocsin"), [true; 3]);
-        assert_eq!(muted("unknown"), [false, false, true]);
-        assert_eq!(muted("removed"), [false, false, true]);
+    fn may_relabel(&self) -> bool {
+        self.clusters.entries.iter().any(AlertmanagerEntry::has_rules)
+    }
+
+    fn indexed(&self) -> impl Iterator<Item = (usize, &AlertmanagerEntry)> {
+        self.clusters.entries.iter().enumerate()
     }
 }

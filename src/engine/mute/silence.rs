@@ -14,11 +14,14 @@ use std::time::Duration;
 use smol_str::SmolStr;
 
 use super::budget::{WorkBudget, WorkSlice};
+use super::clusters::EntryStatus;
+use super::owners::SilenceNote;
 use super::silence_matches::SilenceMatches;
 use super::silence_table::{SilenceCounts, SilenceTable, bytes_of};
 use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::engine::routing::definition::Options;
 use crate::engine::routing::plan::Plan;
+use crate::engine::routing::root::Root;
 use crate::engine::stopwatch::Stopwatch;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, LabelSet, Silence, SilenceState, Timestamp, statepb};
@@ -35,6 +38,13 @@ pub enum SilenceError {
         "this silence was made at an Alertmanager; edit or expire it there, and tocsin will follow"
     )]
     Copied,
+    /// The change would reach an Alertmanager under tocsin's credentials.
+    #[error(
+        "tocsin cannot identify this client, so it does not change a silence with its credentials \
+         for Alertmanager; change it there, use tocsin's Unix socket, or require a login with \
+         --web.config.file"
+    )]
+    Anonymous,
     #[error("{0}")]
     Invalid(String),
     #[error("silence not found")]
@@ -238,16 +248,61 @@ impl Silences {
         &mut self,
         mut owners: Vec<(SmolStr, BTreeSet<EntryKey>)>,
     ) -> bool {
-        // A poll may have found the owner since another task reported it as unknown.
-        owners.retain(|(id, keys)| {
-            self.table.owners.by_id.get(id).is_none_or(|old| old != keys && !keys.is_empty())
-        });
-        if self.table.owners.may_drop() {
-            self.compare_again(owners.iter().map(|(id, _)| id));
+        owners.retain(|(id, keys)| self.table.owners.by_id.get(id) != Some(keys));
+        if owners.is_empty() {
+            return false;
         }
-        let has_changed = !owners.is_empty();
+        self.compare_again(owners.iter().map(|(id, _)| id));
         Arc::make_mut(&mut self.table).owners.by_id.extend(owners);
+        true
+    }
+
+    /// Returns true if anything is new.
+    pub(in crate::engine) fn note(&mut self, note: SilenceNote) -> bool {
+        let SilenceNote { listed, replaces, entries } = note;
+        let with_owner = |(id, entry): (SmolStr, EntryKey)| {
+            let mut keys = self.table.owners.of(&id);
+            keys.insert(entry);
+            (id, keys)
+        };
+        let mut has_changed = self.set_owners(listed.into_iter().map(with_owner).collect());
+
+        for (new, old) in replaces {
+            has_changed |= Arc::make_mut(&mut self.table).owners.lineage.link(new, old);
+        }
+
+        if !entries.is_empty() {
+            Arc::make_mut(&mut self.table).owners.clusters.update(entries);
+            self.compare_owned_again();
+            has_changed = true;
+        }
         has_changed
+    }
+
+    /// Records a silence that a peer has sent, and no poll has found, as a copy of unknown owner.
+    pub(in crate::engine) fn adopt_if_copy(&mut self, silence: &Silence) {
+        if self.table.owners.is_shared_copy(silence) {
+            self.set_owners(vec![(silence.id.clone(), BTreeSet::new())]);
+        }
+    }
+
+    /// Takes the origins of the silences that only `other` has, before they are merged.
+    pub(in crate::engine) fn merge_origins(&mut self, other: &Self) {
+        let theirs = &other.table.owners;
+        let owners = theirs.by_id.iter().filter(|(id, _)| self.get(id).is_none());
+        self.set_owners(owners.map(|(id, keys)| (id.clone(), keys.clone())).collect());
+        let replaces = theirs.lineage.links().map(|(new, old)| (new.clone(), old.clone()));
+        self.note(SilenceNote { replaces: replaces.collect(), ..SilenceNote::default() });
+    }
+
+    /// Sets the lineage and the entries' statuses from a snapshot.
+    pub(in crate::engine) fn restore_notes(
+        &mut self,
+        (replaces, entries): (Vec<(SmolStr, SmolStr)>, BTreeMap<EntryKey, EntryStatus>),
+    ) {
+        let owners = &mut Arc::make_mut(&mut self.table).owners;
+        replaces.into_iter().for_each(|(new, old)| _ = owners.lineage.link(new, old));
+        owners.clusters.update(entries);
     }
 
     /// Sets the owners from a snapshot, before anything has been compared.
@@ -260,15 +315,14 @@ impl Silences {
 
     /// Follows the entries of a new plan.
     pub(in crate::engine) fn set_entries(&mut self, plan: &Plan) {
-        let owners = &mut Arc::make_mut(&mut self.table).owners;
-        let old = owners.entries();
-        owners.entries = Arc::clone(&plan.entries);
-        owners.has_local_routes = plan.has_only_local_routes();
-        owners.follows_names = plan.reports_missed_pages();
-        if owners.entries() != old {
-            let owned: Vec<SmolStr> = owners.by_id.keys().cloned().collect();
-            self.compare_again(owned.iter());
+        if Arc::make_mut(&mut self.table).owners.set_plan(plan) {
+            self.compare_owned_again();
         }
+    }
+
+    fn compare_owned_again(&mut self) {
+        let owned: Vec<SmolStr> = self.table.owners.by_id.keys().cloned().collect();
+        self.compare_again(owned.iter());
     }
 
     fn compare_again<'a>(&mut self, ids: impl Iterator<Item = &'a SmolStr>) {
@@ -312,27 +366,29 @@ impl Silences {
         self.table.get(id)
     }
 
-    /// An active silence that matches the alert.
+    /// One of the active silences that mute the alert.
     #[must_use]
     pub fn muted_by(
         &mut self,
+        root: Root,
         id: AlertId,
         labels: &LabelSet,
         now: Timestamp,
     ) -> Option<Arc<Silence>> {
         self.queries += 1;
         let Self { table, matches, stopwatch, .. } = self;
-        stopwatch.run(|| matches.first_active(id, labels, table, now)).flatten()
+        stopwatch.run(|| matches.first_active(root, id, labels, table, now)).flatten()
     }
 
     /// Like [`Self::muted_by`], but not counted as a query.
     pub(in crate::engine) fn mutes(
         &mut self,
+        root: Root,
         id: AlertId,
         labels: &LabelSet,
         now: Timestamp,
     ) -> bool {
-        self.matches.first_active(id, labels, &self.table, now).is_some()
+        self.matches.first_active(root, id, labels, &self.table, now).is_some()
     }
 
     /// Compares an alert with any new acknowledgement. Otherwise a decision would depend on how far
@@ -345,7 +401,7 @@ impl Silences {
     ) {
         let newest = self.table.acknowledgements_below;
         if newest > 0 && self.matches.get(id).is_none_or(|matched| matched.next < newest) {
-            self.mutes(id, labels, now);
+            self.mutes(Root::First, id, labels, now);
         }
     }
 
@@ -361,10 +417,36 @@ impl Silences {
         silences.filter(move |silence| silence.starts_at <= now && silence.is_acknowledgement())
     }
 
-    /// An active silence that is already known to match the alert. This compares nothing.
-    pub(in crate::engine) fn known_mute(&self, id: AlertId, now: Timestamp) -> Option<&Silence> {
-        let mut known = self.matches.get(id)?.known(&self.table);
-        known.find(|stored| stored.silences_at(now)).map(|stored| &**stored.silence())
+    /// Like [`Self::muted_by`] for the first root, with only the silences that are already known to match.
+    pub(in crate::engine) fn known_mute(
+        &self,
+        id: AlertId,
+        labels: &LabelSet,
+        now: Timestamp,
+    ) -> Option<&Silence> {
+        Some(self.matches.get(id)?.first_muting(Root::First, labels, &self.table, now)?)
+    }
+
+    /// If only some clusters have silenced an alert: the hashes of all entries that will not page for
+    /// it. That one of those has accepted the alert is no reason to leave it to Alertmanager.
+    pub(in crate::engine) fn non_paging(
+        &self,
+        id: AlertId,
+        labels: &LabelSet,
+        now: Timestamp,
+    ) -> Option<Vec<[u8; 16]>> {
+        let (table, entries) = (&self.table, &self.table.owners.clusters.entries);
+        if entries.len() < 2 {
+            return None;
+        }
+
+        let active = table.matching(labels, &self.matches.matching(id), |it| it.silences_at(now));
+        active.first()?;
+        let paging = Vec::from_iter(
+            table.owners.unsilenced(active.iter().copied(), labels).map(|it| it.set),
+        );
+        let others = entries.iter().map(|entry| entry.set).filter(|set| !paging.contains(set));
+        (!paging.is_empty()).then(|| others.collect())
     }
 
     /// Queues a new alert for comparison.
@@ -390,7 +472,7 @@ impl Silences {
         self.matches.compare(alerts, &self.table, now, slice)
     }
 
-    /// The ids of the active silences that match `labels`.
+    /// The ids of the active silences that mute `labels`.
     #[must_use]
     pub fn muting(&self, labels: &LabelSet, now: Timestamp) -> Vec<SmolStr> {
         self.table.muting(labels, &Default::default(), now)

@@ -9,12 +9,13 @@ use std::sync::Arc;
 
 use super::budget::WorkSlice;
 use super::silence_table::{MAX_MATCH_STEPS, MatchedSilences, SilenceTable};
+use crate::engine::routing::root::Root;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, HashedMap, LabelSet, Silence, Timestamp};
 
 /// The cost of a comparison without a regex, in automaton steps.
 const BASE_MATCH_STEPS: u64 = 10;
-/// An alert with this many matches is not compared further while one of them is active. Otherwise
+/// An alert with this many matches is not compared further while they mute it. Otherwise
 /// 10,000 copies of a silence would be cached for every alert.
 const MAX_CACHED_MATCHES: usize = 16;
 
@@ -46,9 +47,10 @@ impl SilenceMatches {
         self.compare_from(0);
     }
 
-    /// The first silence that is active at `now` and matches an alert.
+    /// The first of the silences that mute an alert at `now`.
     pub(super) fn first_active(
         &mut self,
+        root: Root,
         id: AlertId,
         labels: &LabelSet,
         table: &SilenceTable,
@@ -57,8 +59,7 @@ impl SilenceMatches {
         let mut slice = WorkSlice::unlimited();
         self.compare([(id, labels)].into_iter(), table, now, &mut slice);
         self.count_work(&slice);
-        let found = self.alerts.get(&id.0)?.known(table).find(|stored| stored.silences_at(now));
-        found.map(|stored| Arc::clone(stored.silence()))
+        self.alerts.get(&id.0)?.first_muting(root, labels, table, now).cloned()
     }
 
     pub(super) fn get(&self, id: AlertId) -> Option<&MatchedSilences> {
@@ -123,9 +124,10 @@ impl SilenceMatches {
 }
 
 impl MatchedSilences {
-    fn has_enough(&self, table: &SilenceTable, now: Timestamp) -> bool {
+    fn has_enough(&self, labels: &LabelSet, table: &SilenceTable, now: Timestamp) -> bool {
         self.numbers.as_ref().is_some_and(|numbers| numbers.len() >= MAX_CACHED_MATCHES)
-            && self.known(table).any(|stored| stored.silences_at(now))
+            // What mutes the second root mutes the first too.
+            && self.first_muting(Root::Second, labels, table, now).is_some()
     }
 
     /// Compares the alert with the silences that are new to it. Returns false if `slice` ran out
@@ -138,7 +140,7 @@ impl MatchedSilences {
         slice: &mut WorkSlice,
         candidates: &mut Vec<u32>,
     ) -> bool {
-        if self.next >= table.next() || self.has_enough(table, now) {
+        if self.next >= table.next() || self.has_enough(labels, table, now) {
             return true;
         }
         if !slice.allows(BASE_MATCH_STEPS) {
@@ -165,9 +167,9 @@ impl MatchedSilences {
             slice.comparisons += 1;
             slice.spend(work);
 
-            if table.applies(stored, labels) {
+            if table.owners.applies(stored, labels) {
                 Arc::make_mut(self.numbers.get_or_insert_default()).push(*number);
-                if stored.silences_at(now) && self.has_enough(table, now) {
+                if stored.silences_at(now) && self.has_enough(labels, table, now) {
                     self.next = number + 1;
                     return true;
                 }
@@ -252,7 +254,7 @@ mod tests {
         assert_eq!(silences.compared(), 4 * 100);
         let muted: Vec<bool> = (1..)
             .zip(&alerts)
-            .map(|(id, labels)| silences.muted_by(AlertId(id), labels, NOW).is_some())
+            .map(|(id, labels)| silences.muted_by(Root::First, AlertId(id), labels, NOW).is_some())
             .collect();
         assert_eq!(muted, [true; 4], "by the silences of 7, 17, 27 and 37");
         assert!(silences.merge(silence(100, ".*-1.*"), NOW + Duration::from_hours(2), NOW));
@@ -281,8 +283,8 @@ mod tests {
             silences.table().muting(&labels, &silences.matches.matching(AlertId(1)), NOW).len(),
             100
         );
-        assert!(silences.muted_by(AlertId(1), &labels, later(99)).is_some());
-        assert!(silences.muted_by(AlertId(1), &labels, later(101)).is_none());
+        assert!(silences.muted_by(Root::First, AlertId(1), &labels, later(99)).is_some());
+        assert!(silences.muted_by(Root::First, AlertId(1), &labels, later(101)).is_none());
     }
 
     #[test]
@@ -314,9 +316,13 @@ mod tests {
         let check = |silences: &mut Silences, now, expected, why: &str| {
             silences.compare_ahead(&store, now);
             assert!(!silences.matches.is_behind());
-            assert_eq!(silences.muted_by(AlertId(1), &labels, now).is_some(), expected, "{why}");
             assert_eq!(
-                silences.muted_by(AlertId(2), &labels, now).is_some(),
+                silences.muted_by(Root::First, AlertId(1), &labels, now).is_some(),
+                expected,
+                "{why}"
+            );
+            assert_eq!(
+                silences.muted_by(Root::First, AlertId(2), &labels, now).is_some(),
                 expected,
                 "{why}: an unknown alert"
             );

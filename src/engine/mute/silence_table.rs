@@ -10,6 +10,7 @@ use smol_str::SmolStr;
 use super::owners::SilenceOwners;
 use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::engine::routing::matcher_index::MatcherIndex;
+use crate::engine::routing::root::Root;
 use crate::model::{LabelSet, Silence, SilenceMatcher, SilenceState, Timestamp, statepb};
 
 /// A filter for silences. The default matches all.
@@ -70,16 +71,36 @@ impl SilenceTable {
     /// Includes expired silences.
     #[must_use]
     pub fn get(&self, id: &str) -> Option<&Arc<Silence>> {
-        self.by_id.get(id).and_then(|number| self.stored.get(number)).map(|stored| &stored.silence)
+        self.stored_by_id(id).map(|stored| &stored.silence)
     }
 
     pub(crate) fn owners(&self) -> &SilenceOwners {
         &self.owners
     }
 
-    /// Returns true if a silence matches an alert that its owner receives, active or not.
-    pub(super) fn applies(&self, stored: &StoredSilence, labels: &LabelSet) -> bool {
-        self.owners.applies(&stored.silence, labels, |labels| stored.matches(labels))
+    /// The silence as it is now, under whichever ID: the first of its versions that has not
+    /// expired, or else the last.
+    pub(crate) fn current(&self, id: &str, now: Timestamp) -> Option<&Arc<Silence>> {
+        let ids = self.owners.lineage.since(id);
+        let mut all = ids.iter().filter_map(|id| self.get(id));
+        all.clone().find(|it| it.state_at(now) != SilenceState::Expired).or_else(|| all.next_back())
+    }
+
+    /// Returns true if no Alertmanager would page for an alert that only these `silences` match.
+    pub(crate) fn mute_alertmanagers(&self, silences: &[&Arc<Silence>], labels: &LabelSet) -> bool {
+        let complete = silences.iter().filter(|silence| self.owners.is_complete(silence));
+        let is_dropped = !self.owners.clusters.entries.is_empty()
+            && self.owners.receivers(labels).next().is_none();
+        (is_dropped && !silences.is_empty())
+            || self.owners.suffice(complete.filter_map(|it| self.stored_by_id(&it.id)), labels)
+    }
+
+    fn is_active_in(&self, root: Root, stored: &StoredSilence, now: Timestamp) -> bool {
+        stored.silences_at(now) && self.owners.is_followed_in(root, &stored.silence.id)
+    }
+
+    fn stored_by_id(&self, id: &str) -> Option<&StoredSilence> {
+        self.stored.get(self.by_id.get(id)?)
     }
 
     /// The entries that receive any of the `alerts` that a silence matches.
@@ -88,29 +109,43 @@ impl SilenceTable {
         id: &str,
         alerts: impl Iterator<Item = &'a LabelSet>,
     ) -> BTreeSet<EntryKey> {
-        let stored = self.by_id.get(id).and_then(|number| self.stored.get(number));
+        let stored = self.stored_by_id(id);
         let matched = alerts.filter(|labels| stored.is_some_and(|stored| stored.matches(labels)));
         matched.flat_map(|labels| self.owners.receivers(labels)).collect()
     }
 
     /// Gives a silence a new number, so that it is compared with every alert again.
     pub(super) fn renumber(&mut self, id: &str) {
-        let stored = self.by_id.get(id).and_then(|number| self.stored.get(number));
-        if let Some(stored) = stored.cloned() {
+        if let Some(stored) = self.stored_by_id(id).cloned() {
             self.forget(id);
             self.put(Arc::unwrap_or_clone(stored.silence), stored.expires_at);
         }
     }
 
-    /// The ids of the active silences that match `labels`, in table order.
+    /// The ids of the active silences that mute `labels`, in table order.
     pub(in crate::engine) fn muting(
         &self,
         labels: &LabelSet,
         known: &MatchedSilences,
         now: Timestamp,
     ) -> Vec<SmolStr> {
-        let muting = self.matching(labels, known, |stored| stored.silences_at(now)).into_iter();
-        muting.map(|stored| stored.silence.id.clone()).collect()
+        self.silencing(Root::First, labels, known, now)
+            .into_iter()
+            .map(|silence| silence.id.clone())
+            .collect()
+    }
+
+    /// The active silences that match `labels`, if they are enough to mute the alert.
+    pub(in crate::engine) fn silencing(
+        &self,
+        root: Root,
+        labels: &LabelSet,
+        known: &MatchedSilences,
+        now: Timestamp,
+    ) -> Vec<&Arc<Silence>> {
+        let active = self.matching(labels, known, |stored| self.is_active_in(root, stored, now));
+        let is_muted = self.owners.suffice(active.iter().copied(), labels);
+        active.into_iter().filter(|_| is_muted).map(StoredSilence::silence).collect()
     }
 
     /// The `wanted` silences that match `labels`, in table order. Those that `known` covers are not
@@ -126,7 +161,9 @@ impl SilenceTable {
             let mut candidates = Vec::new();
             self.candidates(labels, known.next, &mut candidates);
             let stored = candidates.iter().filter_map(|number| self.stored.get(number));
-            found.extend(stored.filter(|stored| wanted(stored) && self.applies(stored, labels)));
+            found.extend(
+                stored.filter(|stored| wanted(stored) && self.owners.applies(stored, labels)),
+            );
         }
         found
     }
@@ -154,7 +191,7 @@ impl SilenceTable {
                 if silence.is_acknowledgement() { silence.starts_at } else { silence.ends_at };
             since <= reach
                 && silence.starts_at <= until.min(silence.ends_at)
-                && self.applies(stored, labels)
+                && self.owners.applies(stored, labels)
         };
         self.stored.values().filter(is_wanted).map(|stored| Arc::clone(&stored.silence)).collect()
     }
@@ -297,6 +334,7 @@ impl SilenceTable {
         let gone: Vec<u32> = gone.map(|(number, _)| *number).collect();
         gone.iter().for_each(|number| self.remove(*number));
         self.owners.by_id.retain(|id, _| self.by_id.contains_key(id));
+        self.owners.lineage.retain(|id| self.by_id.contains_key(id));
         gone.len()
     }
 
@@ -363,7 +401,7 @@ impl StoredSilence {
     }
 
     /// Returns true if it matches, whether or not it is active.
-    fn matches(&self, labels: &LabelSet) -> bool {
+    pub(super) fn matches(&self, labels: &LabelSet) -> bool {
         self.silence.matcher_sets.compiled().matches(labels, self.work(labels) <= MAX_MATCH_STEPS)
     }
 
@@ -399,10 +437,23 @@ pub(crate) struct MatchedSilences {
 }
 
 impl MatchedSilences {
+    /// The first of them that is active, if the active ones are enough to mute the alert.
+    pub(super) fn first_muting<'a>(
+        &self,
+        root: Root,
+        labels: &LabelSet,
+        table: &'a SilenceTable,
+        now: Timestamp,
+    ) -> Option<&'a Arc<Silence>> {
+        let active = self.known(table).filter(|stored| table.is_active_in(root, stored, now));
+        let first = active.clone().next()?;
+        table.owners.suffice(active, labels).then(|| first.silence())
+    }
+
     pub(super) fn known<'a>(
         &self,
         table: &'a SilenceTable,
-    ) -> impl Iterator<Item = &'a StoredSilence> {
+    ) -> impl Iterator<Item = &'a StoredSilence> + Clone {
         self.numbers.as_deref().into_iter().flatten().filter_map(|number| table.stored(*number))
     }
 }

@@ -11,6 +11,8 @@
 //! | 10 coverage | a value; absent unless tocsin is a backup |
 //! | 11 firings | a value: their ends, and until when inhibitors may be missing |
 //! | 12 scheduler | a value: when it wakes, and what each lane has learned |
+//! | 13 silence notes | a value: each silence's earlier ID, and each entry's replicas and routes |
+//! | 16 silence owners | a value: the entries of each copy and handover |
 
 use std::sync::Arc;
 
@@ -18,7 +20,7 @@ use serde::de::DeserializeOwned;
 
 use super::codec::{DecodeError, Reader, Writer, read_balance, write_balance};
 use super::group_snapshot::{read_groups, write_group};
-use super::legacy::{v2, v5};
+use super::legacy::{v2, v5, v12};
 use crate::engine::cluster::Cluster;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
 use crate::engine::mute::inhibit::Inhibitor;
@@ -34,6 +36,7 @@ pub(super) const GROUPS: u8 = 8;
 const COVERAGE: u8 = 10;
 pub(super) const FIRINGS: u8 = 11;
 const SCHEDULER: u8 = 12;
+const SILENCE_NOTES: u8 = 13;
 pub(super) const SILENCE_OWNERS: u8 = 16;
 
 /// Returns each section's number and content. They are encoded at once, because an encoded group is
@@ -86,10 +89,13 @@ pub(crate) fn sections(delivery: &LocalDelivery) -> Vec<(u8, Vec<u8>)> {
     lanes.value(&scheduler.stored());
     sections.push((SCHEDULER, lanes.bytes));
 
-    let owners = &delivery.silences.table().owners().by_id;
-    if !owners.is_empty() {
+    let owners = delivery.silences.table().owners();
+    let mut notes = Writer::default();
+    notes.value(&(Vec::from_iter(owners.lineage.links()), &owners.clusters.statuses));
+    sections.push((SILENCE_NOTES, notes.bytes));
+    if !owners.by_id.is_empty() {
         let mut writer = Writer::default();
-        writer.value(owners);
+        writer.value(&owners.by_id);
         sections.push((SILENCE_OWNERS, writer.bytes));
     }
 
@@ -129,6 +135,7 @@ pub(crate) fn restore(
             // Version 5 paced by other rules, and a startup clears what the lanes have learned.
             SCHEDULER if version == v5::VERSION => {}
             SCHEDULER => delivery.dispatcher.scheduler.restore(reader.value("scheduler")?),
+            SILENCE_NOTES => delivery.silences.restore_notes(reader.value("silence notes")?),
             SILENCE_OWNERS => delivery.silences.restore_owners(reader.value("silence owners")?),
             _ => {}
         }
@@ -139,6 +146,12 @@ pub(crate) fn restore(
     delivery.balance.accepted = delivery.balance.accepted - delivery.balance.pending + pending;
     delivery.balance.pending = pending;
 
+    // Those versions recorded no origin for a copy that only a peer had sent.
+    if version <= v12::VERSION {
+        for (silence, _) in Arc::clone(delivery.silences.table()).iter() {
+            delivery.silences.adopt_if_copy(silence);
+        }
+    }
     if version == v2::VERSION {
         v2::end_gate_flushes(&mut delivery);
     }

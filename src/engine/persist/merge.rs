@@ -29,6 +29,7 @@ impl Engine {
 
         // A silence that was expired here would otherwise come back once its retention has passed.
         if ran_since < retention {
+            self.delivery.silences.merge_origins(&old.delivery.silences);
             for (silence, expires_at) in old.delivery.silences.iter() {
                 merged.silences +=
                     usize::from(self.delivery.silences.merge((**silence).clone(), expires_at, now));

@@ -22,12 +22,19 @@ pub struct EntryDefinition {
     alert_relabel_configs: Vec<RuleDefinition>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_unproven: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_credentials: bool,
 }
 
 /// Identifies the entries that receive the same alerts: a hash of their `alert_relabel_configs`.
 /// Unlike a `ConfigHash`, it survives a change of targets or credentials. It is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EntryKey([u8; 16]);
+
+impl EntryKey {
+    /// Stands for any entry that is no longer configured.
+    pub(in crate::engine) const REMOVED: Self = Self([0; 16]);
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct RuleDefinition {
@@ -58,6 +65,7 @@ impl EntryDefinition {
             legacy_names: names == NameValidation::Legacy,
             alert_relabel_configs: rules.collect(),
             is_unproven: false,
+            has_credentials: false,
         }
     }
 
@@ -76,10 +84,14 @@ impl EntryDefinition {
         entries: &[Self],
     ) -> Result<Vec<AlertmanagerEntry>, RelabelError> {
         let all: Arc<[_]> = entries.iter().map(Self::rules).collect::<Result<_, _>>()?;
+        let has_twin =
+            |entry: &Self| entries.iter().any(|it| it.set != entry.set && it.key() == entry.key());
         let compiled = entries.iter().zip(all.iter()).map(|(entry, rules)| AlertmanagerEntry {
             set: entry.set,
             key: entry.key(),
+            owner: if has_twin(entry) { EntryKey(entry.set) } else { entry.key() },
             is_unproven: entry.is_unproven,
+            has_credentials: entry.has_credentials,
             rules: rules.clone(),
             all: Arc::clone(&all),
         });
@@ -107,7 +119,8 @@ impl EntryDefinition {
 impl From<&AlertmanagerConfig> for EntryDefinition {
     fn from(config: &AlertmanagerConfig) -> Self {
         let (rules, names) = config.alert_relabel_configs.configured();
-        Self::new(*config.hash().as_bytes(), rules, names)
+        let entry = Self::new(*config.hash().as_bytes(), rules, names);
+        Self { has_credentials: config.has_credentials(), ..entry }
     }
 }
 
@@ -115,8 +128,11 @@ impl From<&AlertmanagerConfig> for EntryDefinition {
 pub(crate) struct AlertmanagerEntry {
     pub(crate) set: [u8; 16],
     pub(crate) key: EntryKey,
+    /// Names it as the owner of a silence: `key`, or `set` if another entry has the same key.
+    pub(crate) owner: EntryKey,
     /// See [`EntryDefinition::unproven`].
     pub(crate) is_unproven: bool,
+    pub(crate) has_credentials: bool,
     rules: Vec<RelabelRule>,
     /// The rules of every entry.
     all: Arc<[Vec<RelabelRule>]>,
@@ -129,6 +145,15 @@ impl AlertmanagerEntry {
 
     pub(crate) fn drops(&self, labels: &LabelSet) -> bool {
         self.has_rules() && self.relabel(labels).is_none()
+    }
+
+    /// Like [`Self::relabel`], but without the rules of an unproven entry, which forwarding ignores.
+    pub(in crate::engine) fn receives(&self, labels: &LabelSet) -> Option<LabelSet> {
+        if self.has_rules() && !self.is_unproven {
+            self.relabel(labels)
+        } else {
+            Some(labels.clone())
+        }
     }
 
     /// The labels that its Alertmanagers receive, unless it drops the alert.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::sim::{START as NOW, labels, secs, silence_matcher};
-use crate::engine::{Options, SilenceError, SilenceQuery, Silences};
+use crate::engine::{Options, Root, SilenceError, SilenceQuery, Silences};
 use crate::model::{AlertId, MatchType, Silence, SilenceMatcher, SilenceState, Timestamp};
 
 fn silence(matchers: &[&str], starts: i64, ends: i64) -> Silence {
@@ -252,7 +252,7 @@ fn matcher_sets_are_ored_and_matchers_are_anded() {
     let mut mutes = |pairs: &[(&str, &str)]| {
         let set = labels(pairs);
         queries += 1;
-        let muted = silences.muted_by(AlertId(queries), &set, NOW).is_some();
+        let muted = silences.muted_by(Root::First, AlertId(queries), &set, NOW).is_some();
         assert_eq!(silences.muting(&set, NOW).len(), usize::from(muted));
         muted
     };

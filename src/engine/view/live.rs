@@ -351,10 +351,15 @@ impl StatusView {
         next
     }
 
-    /// The active silences that match an alert.
+    /// The active silences that mute an alert.
     #[must_use]
     pub fn silences(&self, alert: &LiveAlert) -> Vec<&Arc<Silence>> {
-        self.matching(alert, |stored| stored.silences_at(self.at))
+        self.silences_in(Root::First, alert)
+    }
+
+    fn silences_in(&self, root: Root, alert: &LiveAlert) -> Vec<&Arc<Silence>> {
+        let Some(delivery) = &self.delivery else { return Vec::new() };
+        delivery.silences().silencing(root, &alert.alert.labels, &alert.matching, self.at)
     }
 
     /// The inhibition rules of which an alert is a target. `before` is an earlier result for the
@@ -389,9 +394,11 @@ impl StatusView {
         alert: &LiveAlert,
         targets: &[Target],
     ) -> Option<MuteReason> {
-        if let Some(silence) =
-            self.silences(alert).into_iter().max_by_key(|silence| silence.ends_at)
-        {
+        let is_complete = |it| {
+            self.delivery.as_ref().is_some_and(|view| view.silences().owners().is_complete(it))
+        };
+        let silences = self.silences_in(root, alert).into_iter();
+        if let Some(silence) = silences.max_by_key(|&it| (is_complete(it), it.ends_at)) {
             return Some(MuteReason::Silenced(Arc::clone(silence)));
         }
         // The Alertmanagers have their own inhibition rules. tocsin knows only their silences.

@@ -34,6 +34,8 @@ pub struct LiveGroup {
     next_flush: Option<Timestamp>,
     /// Whether no firing alert causes repeats, for example because all are acknowledged.
     is_quiet: bool,
+    /// The end of the grace period, if all its firing alerts are restored and so cause no repeat.
+    paused_until: Option<Timestamp>,
     /// When the backup's reminders of its alerts are due.
     reminders: Vec<Timestamp>,
 }
@@ -160,6 +162,9 @@ impl LocalDelivery {
             wait: self.next_flush_wait(group).0,
             next_flush: group.next_flush,
             is_quiet,
+            paused_until: (firing.iter())
+                .all(|(member, _)| self.grace.is_restored(&member.alert, now))
+                .then(|| self.grace.ends_at()),
             reminders: reminders.unwrap_or_default(),
         }
     }
@@ -373,6 +378,7 @@ impl LiveGroup {
             .filter(|due| **due > at)
             .map(|due| *due - Duration::from_nanos(1));
         let due = reminders.fold(at + self.options.repeat_interval, Timestamp::min);
+        let due = self.paused_until.map_or(due, |until| due.max(until - Duration::from_nanos(1)));
         if tick > due {
             return Some(tick);
         }

@@ -13,7 +13,7 @@ use crate::history::event::HistoryEvent;
 use crate::history::format::schema::millis;
 use crate::history::records::NotificationOutcome;
 use crate::history::rules::{Rule, Rules};
-use crate::model::{Alert, Suppression, hash_labels, truncate_for_display};
+use crate::model::{Alert, Silence, Suppression, hash_labels, truncate_for_display};
 
 /// Alerts, each with whether it is firing.
 type FlaggedAlerts<'a> = Vec<(&'a Alert, bool)>;
@@ -93,7 +93,7 @@ fn row<'a>(
     match by {
         MutedBy::Silence(silence) => NotificationRow {
             outcome: NotificationOutcome::Silenced,
-            reason: format!("silenced by {}", truncate_for_display(&silence.created_by)),
+            reason: format!("silenced{}", Silence::by(&silence.created_by)),
             cause: silence.id.to_string(),
             rule: Cow::Owned(Rule {
                 text: truncate_for_display(&matchers(silence)).into_owned(),

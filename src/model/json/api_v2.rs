@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use smol_str::SmolStr;
 
@@ -100,10 +100,19 @@ pub struct GettableSilence {
     pub created_by: String,
     /// When the silence ends.
     pub ends_at: ApiTime,
-    /// The matchers that select the silenced alerts.
+    /// The matchers that select the silenced alerts. Alertmanager 0.33.0 can list `null`, and
+    /// tocsin's copy then mutes nothing.
+    #[serde(default, deserialize_with = "empty_if_null")]
     pub matchers: Vec<ApiMatcher>,
     /// When the silence starts.
     pub starts_at: ApiTime,
+    /// Only from tocsin: why the silence does not mute the Alertmanagers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+}
+
+fn empty_if_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<ApiMatcher>, D::Error> {
+    Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
 /// The state of a silence.
@@ -209,6 +218,7 @@ impl GettableSilence {
             ends_at: ApiTime::utc(silence.ends_at),
             matchers: silence.matcher_sets.iter().take(1).flatten().map(ApiMatcher::from).collect(),
             starts_at: ApiTime::utc(silence.starts_at),
+            note: None,
         }
     }
 }

@@ -8,11 +8,11 @@ use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use smol_str::SmolStr;
 use tokio::sync::watch;
 use url::Url;
 
 use crate::config::{Config, Coordinator, parse_url};
-use crate::engine::{EntryDefinition, EntryKey};
 use crate::forward::{PeerInfo, TOCSIN_PATH};
 use crate::model::{
     AlertStatus, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
@@ -25,17 +25,16 @@ pub(crate) const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// How much of an error response is quoted.
 const MAX_ERROR_CHARS: usize = 500;
 
-/// The HTTP client, timeout and key of each entry of `alertmanagers`, by the entry's hash.
+/// The HTTP client and timeout of each entry of `alertmanagers`, by the entry's hash.
 #[derive(Debug, Default)]
-pub(crate) struct Clients(HashMap<[u8; 16], (HttpClient, Duration, EntryKey)>);
+pub(crate) struct Clients(HashMap<[u8; 16], (HttpClient, Duration)>);
 
 impl Clients {
     pub(crate) fn get(&self, destination: &Destination, own_id: &Arc<str>) -> Option<Client> {
-        let (http, timeout, entry) = self.0.get(&destination.set)?.clone();
+        let (http, timeout) = self.0.get(&destination.set)?.clone();
         Some(Client {
             url: Arc::clone(&destination.url),
             set: destination.set,
-            entry,
             http,
             timeout,
             own_id: Arc::clone(own_id),
@@ -53,11 +52,7 @@ pub(crate) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Cl
             let options = ClientOptions { sigv4: entry.sigv4.clone(), ..ClientOptions::default() };
             Ok((
                 *entry.hash().as_bytes(),
-                (
-                    HttpClient::new(&entry.http_client, options)?,
-                    entry.timeout,
-                    EntryDefinition::from(entry).key(),
-                ),
+                (HttpClient::new(&entry.http_client, options)?, entry.timeout),
             ))
         });
         let built = Arc::new(Clients(built.collect::<Result<_, NetError>>()?));
@@ -74,8 +69,8 @@ pub(crate) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Cl
 pub(crate) struct Client {
     /// The push URL.
     pub(crate) url: Arc<str>,
-    set: [u8; 16],
-    pub(crate) entry: EntryKey,
+    /// Its entry's `ConfigHash`.
+    pub(crate) set: [u8; 16],
     http: HttpClient,
     timeout: Duration,
     own_id: Arc<str>,
@@ -118,6 +113,15 @@ impl Client {
         })
     }
 
+    pub(crate) async fn silence(&self, id: &str) -> Result<GettableSilence, String> {
+        let (silence, _) = self.get::<GettableSilence>(self.endpoint(&["silence", id])?).await?;
+        if silence.id == id {
+            Ok(silence)
+        } else {
+            Err("the response is another silence".to_owned())
+        }
+    }
+
     /// Only for the daemon's `StatusReader`, which shares the response.
     pub(crate) async fn status(&self) -> Result<Response, String> {
         self.send_get(self.endpoint(&["status"])?).await
@@ -145,11 +149,11 @@ impl Client {
         Ok(self.get(url).await?.0)
     }
 
-    /// Creates a copy of a silence. The Alertmanager chooses its ID.
+    /// Creates a copy of a silence. Returns the ID that the Alertmanager has chosen.
     pub(crate) async fn create_silence(
         &self,
         silence: &GettableSilence,
-    ) -> Result<(), CreateError> {
+    ) -> Result<SmolStr, CreateError> {
         let url = self.endpoint(&["silences"]).map_err(CreateError::Rejected)?;
         let body =
             serde_json::to_vec(&PostableSilence { id: None, ..PostableSilence::from(silence) });
@@ -163,8 +167,8 @@ impl Client {
             .await
             .map_err(|error| CreateError::Unknown(error.to_string()))?;
         let body: serde_json::Value = serde_json::from_slice(&response.body).unwrap_or_default();
-        if body["silenceID"].is_string() {
-            return Ok(());
+        if let Some(id) = body["silenceID"].as_str() {
+            return Ok(id.into());
         }
 
         let text: String =

@@ -1,7 +1,9 @@
 //! Forwarding and silences against Alertmanagers that fail or return.
 
+mod agreement;
 mod entries;
 mod handover;
+mod origins;
 mod polling;
 mod restarts;
 

@@ -21,10 +21,11 @@ pub(in crate::api::v1) fn in_row(
     table: &AlertTable,
     listed: &[usize],
     group: Option<&str>,
-    key: &str,
+    keys: &[&str],
 ) -> Vec<usize> {
     let rows = Rows::of(table, listed, group);
-    let is_wanted: Vec<bool> = rows.labels.iter().map(|labels| row_key(labels) == key).collect();
+    let is_wanted: Vec<bool> =
+        rows.labels.iter().map(|labels| keys.contains(&&*row_key(labels))).collect();
     rows.of
         .iter()
         .zip(listed)

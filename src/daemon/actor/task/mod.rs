@@ -277,11 +277,11 @@ impl EngineTask {
                 }
                 self.handle_at(now, input);
             }
-            Command::SetSilence { silence, reply } => {
-                let _gone = reply.send(self.set_silence(now, silence));
+            Command::SetSilence { silence, caller, reply } => {
+                let _gone = reply.send(self.set_silence(now, silence, caller));
             }
-            Command::ExpireSilence { id, reply } => {
-                let _gone = reply.send(self.expire_silence(now, id));
+            Command::ExpireSilence { id, caller, reply } => {
+                let _gone = reply.send(self.expire_silence(now, id, caller));
             }
             Command::Backlog { to, fetch, reply } => {
                 let _gone = reply.send(self.deps.engine.backlog(now, &to, fetch));

@@ -1,5 +1,6 @@
 //! Creates, updates and expires silences, and notes the edits that a backup must hand over.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,9 +8,9 @@ use smol_str::SmolStr;
 
 use super::EngineTask;
 use crate::daemon::actor::mailbox::SilenceResult;
-use crate::daemon::backup::alertmanagers::{self};
+use crate::daemon::backup::alertmanagers::{self, Caller};
 use crate::daemon::telemetry::notices;
-use crate::engine::{DeliveryInput, Input, SilenceError};
+use crate::engine::{DeliveryInput, Input, SilenceError, SilenceNote, SilenceOrigin, SilenceTable};
 use crate::model::{Silence, SilenceState, Timestamp};
 
 impl EngineTask {
@@ -17,95 +18,131 @@ impl EngineTask {
         &mut self,
         now: Timestamp,
         mut silence: Box<Silence>,
+        caller: Caller,
     ) -> SilenceResult {
         let message = if silence.id.is_empty() { "create silence" } else { "update silence" };
-        let random_id = || SmolStr::new(uuid::Uuid::new_v4().to_string());
         // The handover may have finished while the user was editing the original.
-        let has_expired = |old: Arc<Silence>| old.state_at(now) == SilenceState::Expired;
-        if self.silence(&silence.id).is_some_and(has_expired)
-            && let Some(copy) = self.copies(&silence.id, now).into_iter().next()
+        if self.hands_over_silences()
+            && let Some(current) = self.silences().current(&silence.id, now)
         {
-            silence.id = copy;
+            silence.id = current.id.clone();
+        }
+        if !self.may_change(&silence.id, caller, now) {
+            return SilenceResult { position: None, id: Err(SilenceError::Anonymous) };
         }
 
-        let old = self.silence(&silence.id).filter(|old| !old.is_acknowledgement());
-        if !self.hands_over_silences() || (old.is_none() && !silence.id.is_empty()) {
-            return self.change_silence(
-                now,
-                Input::SilenceSet { silence, new_id: random_id() },
-                message,
-            );
-        }
-
-        // An edit creates a new silence, because the old one may expire upstream before the
-        // handover.
-        silence.id = SmolStr::default();
-        let new_id = if silence.is_acknowledgement() {
-            random_id()
+        let old = self.silence(&silence.id);
+        let is_handed_over = if silence.id.is_empty() {
+            self.hands_over_silences() && !silence.is_acknowledgement()
         } else {
-            alertmanagers::new_silence_id()
+            old.is_some() && self.is_shared_upstream(&silence.id)
         };
+        let mut new_id = SmolStr::new(uuid::Uuid::new_v4().to_string());
+        if is_handed_over {
+            // An edit creates a new silence, because the old one may expire upstream before the
+            // handover.
+            silence.id = SmolStr::default();
+            if !silence.is_acknowledgement() {
+                new_id = alertmanagers::new_silence_id(caller);
+            }
+        }
         let mut result = self.change_silence(now, Input::SilenceSet { silence, new_id }, message);
-        let Ok(id) = &result.id else { return result };
-
-        self.deps.upstream.edits.record(old.as_deref(), self.silence(id).as_deref(), now);
-        if let Some(input) = old.as_ref().and_then(|old| self.inherited_owners(old, id)) {
-            result.position = self.change_silence(now, input, message).position.or(result.position);
-        }
-
-        if let Some(old) = old.filter(|old| old.state_at(now) != SilenceState::Expired) {
-            let silence = Box::new(alertmanagers::superseded(&old, now));
-            let expires_at = now
-                + self
-                    .deps
-                    .engine
-                    .delivery()
-                    .plan()
-                    .map_or(Duration::ZERO, |plan| plan.options().retention);
-            let input = Input::Delivery(DeliveryInput::PeerSilence { silence, expires_at });
-            result.position = self.change_silence(now, input, message).position.or(result.position);
-        }
-
-        result
-    }
-
-    /// An edit that keeps the matchers keeps the silence with its entries.
-    fn inherited_owners(&self, old: &Silence, new_id: &SmolStr) -> Option<Input> {
-        let silences = self.deps.engine.delivery().silences().table();
-        silences.get(new_id).filter(|new| new.matcher_sets == old.matcher_sets)?;
-        let owners = vec![(new_id.clone(), silences.owners().of(&old.id)?)];
-        Some(Input::Delivery(DeliveryInput::SilenceOwners(owners)))
-    }
-
-    /// Expires a silence, and the copies that the Alertmanagers have made of it.
-    pub(super) fn expire_silence(&mut self, now: Timestamp, id: SmolStr) -> SilenceResult {
-        let copies = self.copies(&id, now);
-        let mut result = self.expire_one(now, id);
-        for copy in copies {
-            result.position = self.expire_one(now, copy).position.or(result.position);
-        }
-        result
-    }
-
-    /// The IDs of the unexpired copies of a silence that this tocsin has handed over.
-    fn copies(&self, id: &str, now: Timestamp) -> Vec<SmolStr> {
-        if !alertmanagers::is_handover_id(id) {
-            return Vec::new();
-        }
-        let is_copy = |silence: &Silence| {
-            silence.id != id
-                && silence.state_at(now) != SilenceState::Expired
-                && self.deps.upstream.edits.original_id(silence, now).as_deref() == Some(id)
+        let Some(new) = result.id.as_ref().ok().and_then(|id| self.silence(id)) else {
+            return result;
         };
-        let silences = self.deps.engine.delivery().silences().iter();
-        silences.filter(|(silence, _)| is_copy(silence)).map(|(copy, _)| copy.id.clone()).collect()
+
+        let mut inputs = Vec::new();
+        if let Some(old) = old.as_ref().filter(|old| old.id != new.id) {
+            let replaces = vec![(new.id.clone(), old.id.clone())];
+            inputs.push(DeliveryInput::SilenceNote(SilenceNote {
+                replaces,
+                ..SilenceNote::default()
+            }));
+        }
+        if is_handed_over {
+            self.deps.upstream.edits.record(old.as_deref(), Some(&new), caller, now);
+            inputs.extend(old.iter().flat_map(|old| self.supersede(old, &new, now)));
+        }
+        for input in inputs {
+            let position = self.change_silence(now, Input::Delivery(input), message).position;
+            result.position = position.or(result.position);
+        }
+        result
     }
 
-    fn expire_one(&mut self, now: Timestamp, id: SmolStr) -> SilenceResult {
-        if self.hands_over_silences() {
-            self.deps.upstream.edits.record(self.silence(&id).as_deref(), None, now);
+    /// The inputs that make a handover take the place of `old`.
+    fn supersede(&self, old: &Silence, new: &Silence, now: Timestamp) -> Vec<DeliveryInput> {
+        let mut inputs = Vec::new();
+        // An edit that keeps the matchers keeps the silence with its entries, also those that have
+        // already taken it over.
+        let owners = self.silences().owners();
+        let entries =
+            BTreeSet::from_iter(owners.lineage.since(&old.id).iter().flat_map(|id| owners.of(id)));
+        if new.matcher_sets == old.matcher_sets
+            && !new.is_acknowledgement()
+            && !entries.is_empty()
+            && entries != owners.entries()
+        {
+            inputs.push(DeliveryInput::SilenceOwners(vec![(new.id.clone(), entries)]));
         }
-        self.change_silence(now, Input::SilenceExpired(id), "expire silence")
+
+        if old.state_at(now) != SilenceState::Expired {
+            let plan = self.deps.engine.delivery().plan();
+            let expires_at = now + plan.map_or(Duration::ZERO, |plan| plan.options().retention);
+            let silence = Box::new(alertmanagers::superseded(old, now));
+            inputs.push(DeliveryInput::PeerSilence { silence, expires_at });
+        }
+        inputs
+    }
+
+    /// Expires a silence. With a backup, that includes what it has become since, such as the copies
+    /// that the Alertmanagers have made of it.
+    pub(super) fn expire_silence(
+        &mut self,
+        now: Timestamp,
+        id: SmolStr,
+        caller: Caller,
+    ) -> SilenceResult {
+        let ids = if self.hands_over_silences() {
+            self.silences().owners().lineage.since(&id)
+        } else {
+            vec![id.clone()]
+        };
+        if !ids.iter().all(|id| self.may_change(id, caller, now)) {
+            return SilenceResult { position: None, id: Err(SilenceError::Anonymous) };
+        }
+
+        let mut result = SilenceResult { position: None, id: Err(SilenceError::NotFound) };
+        for id in ids {
+            let old = self.silence(&id);
+            let is_live =
+                old.as_ref().is_some_and(|old| old.state_at(now) != SilenceState::Expired);
+            if self.is_shared_upstream(&id) {
+                self.deps.upstream.edits.record(old.as_deref(), None, caller, now);
+            }
+            if is_live || result.id.is_err() {
+                let expired = self.change_silence(now, Input::SilenceExpired(id), "expire silence");
+                result =
+                    SilenceResult { position: expired.position.or(result.position), ..expired };
+            }
+        }
+        result
+    }
+
+    /// Applying an anonymous change only here would leave tocsin and Alertmanager in disagreement.
+    fn may_change(&self, id: &str, caller: Caller, now: Timestamp) -> bool {
+        caller == Caller::Identified
+            || self.silence(id).is_none_or(|old| old.state_at(now) == SilenceState::Expired)
+            || !self.silences().owners().needs_credentials(id)
+    }
+
+    /// Returns true if the Alertmanagers must learn of a change to this silence.
+    fn is_shared_upstream(&self, id: &str) -> bool {
+        self.hands_over_silences() && self.silences().owners().origin(id) != SilenceOrigin::Local
+    }
+
+    fn silences(&self) -> &SilenceTable {
+        self.deps.engine.delivery().silences().table()
     }
 
     fn hands_over_silences(&self) -> bool {
@@ -113,7 +150,7 @@ impl EngineTask {
     }
 
     fn silence(&self, id: &str) -> Option<Arc<Silence>> {
-        self.deps.engine.delivery().silences().get(id).cloned()
+        self.silences().get(id).cloned()
     }
 
     fn change_silence(&mut self, now: Timestamp, input: Input, message: &str) -> SilenceResult {

@@ -4,26 +4,28 @@
 //! Gossip gives every peer the same silences. This file is how a tocsin knows after a restart which
 //! edits are its own to hand over. It holds a list of `{"old": SILENCE, "new": SILENCE}`, each
 //! silence as API v2 shows it, or null. `"entries"`, if present, lists the keys of the entries that
-//! receive the alerts that the new silence has matched.
+//! receive the alerts that the new silence has matched. `Edit` describes the other optional fields.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 
+use super::Caller;
 use super::handover_plan::{Edit, Handover, is_handover_id};
 use crate::daemon::storage::json_file::{DISK_TIMEOUT, JsonFile};
-use crate::engine::{EntryKey, SilenceTable};
-use crate::model::{GettableSilence, Silence, Timestamp};
+use crate::engine::SilenceTable;
+use crate::model::{Silence, Timestamp};
 
 #[derive(Debug)]
 pub(crate) struct EditLog {
     file: JsonFile,
     handover: Mutex<Handover>,
     is_dirty: AtomicBool,
+    /// Signals each new edit.
+    pub(super) edited: watch::Sender<()>,
     /// Held until a write ends, so that an older list cannot replace a newer one.
     writing: Arc<Semaphore>,
 }
@@ -35,6 +37,7 @@ impl EditLog {
             file: JsonFile::new(storage.join("handover.json"), "silences", content),
             handover: Mutex::default(),
             is_dirty: AtomicBool::new(false),
+            edited: watch::Sender::default(),
             writing: Arc::new(Semaphore::new(1)),
         }
     }
@@ -55,38 +58,25 @@ impl EditLog {
     }
 
     /// Notes that a user expired `old`, created `new`, or replaced the one with the other.
-    pub(crate) fn record(&self, old: Option<&Silence>, new: Option<&Silence>, now: Timestamp) {
-        if let Some(edit) = Edit::new(old, new, now) {
+    pub(crate) fn record(
+        &self,
+        old: Option<&Silence>,
+        new: Option<&Silence>,
+        caller: Caller,
+        now: Timestamp,
+    ) {
+        if let Some(edit) = Edit::new(old, new, caller, now) {
             self.lock().push(edit);
             self.is_dirty.store(true, Ordering::Release);
+            self.edited.send_replace(());
         }
     }
 
-    /// Notes the silences that a user expired at an Alertmanager during their handover.
-    pub(super) fn adopt_expiries(&self, listed: &[GettableSilence]) {
-        let has_changed = self.lock().adopt_expiries(listed);
+    /// Applies a change, which returns true if the file is out of date.
+    pub(super) fn change(&self, change: impl FnOnce(&mut Handover) -> bool) -> bool {
+        let has_changed = change(&mut self.lock());
         self.is_dirty.fetch_or(has_changed, Ordering::AcqRel);
-    }
-
-    /// Notes that a silence matches alerts that these entries receive.
-    pub(super) fn add_entries(&self, id: &str, entries: BTreeSet<EntryKey>) {
-        let has_changed = self.lock().add_entries(id, entries);
-        self.is_dirty.fetch_or(has_changed, Ordering::AcqRel);
-    }
-
-    /// The ID under which a silence was made in tocsin, if it is such a silence or an unchanged
-    /// copy of one that this tocsin handed over.
-    pub(crate) fn original_id(&self, silence: &Silence, now: Timestamp) -> Option<String> {
-        if is_handover_id(&silence.id) {
-            return Some(silence.id.to_string());
-        }
-        self.lock().original_id(&GettableSilence::new(silence, now))
-    }
-
-    /// Drops the edits whose silences all ended before `time`.
-    pub(super) fn prune(&self, time: Timestamp) {
-        let has_changed = self.lock().prune(time);
-        self.is_dirty.fetch_or(has_changed, Ordering::AcqRel);
+        has_changed
     }
 
     /// Writes the file if it is out of date. After a failure the edits stay in memory until the
@@ -113,13 +103,13 @@ impl EditLog {
 }
 
 /// The edit that may have left this silence. Expiring a silence that an Alertmanager expired itself
-/// does nothing.
+/// does nothing. Who expired it is unknown.
 fn adopt(silence: &Silence, now: Timestamp) -> Option<Edit> {
     if is_handover_id(&silence.id) {
-        return Edit::new(None, Some(silence), now);
+        return Edit::new(None, Some(silence), Caller::of_handover(&silence.id), now);
     }
     let was_expired_early = silence.ends_at == silence.updated_at;
-    Edit::new(was_expired_early.then_some(silence), None, silence.ends_at)
+    Edit::new(was_expired_early.then_some(silence), None, Caller::Anonymous, silence.ends_at)
 }
 
 #[cfg(test)]

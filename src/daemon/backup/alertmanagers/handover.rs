@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Upstream;
-use super::silence_owners::scope;
+use super::handover_plan::Target;
 use crate::daemon::clock;
-use crate::engine::{DeliveryView, EntryKey, Input};
+use crate::engine::{DeliveryView, EntryKey, Input, SilenceNote};
 use crate::model::{Destination, GettableSilence, SilenceState, Timestamp};
 use crate::remote::alertmanager::Client;
 use crate::remote::alertmanager::client::{CreateError, Listing};
@@ -48,19 +48,24 @@ impl Upstream {
     /// Sends the requests that a listing calls for. Returns true if the listing should be repeated
     /// shortly.
     pub(super) async fn hand_over(&self, client: &Client, listing: &Listing) -> bool {
-        let Some(view) = self.engine.delivery().await.filter(|_| listing.notifies) else {
+        if !listing.notifies {
             return false;
-        };
+        }
+        self.restore_lost(client, &listing.silences).await;
+        let Some(view) = self.engine.delivery().await else { return false };
+        let Some(entry) = view.silences().owners().entry(client.set) else { return false };
 
         let now = clock::now();
         let wanted = self.wanted_by(client, &view).await;
         let is_wanted = |id: &str| wanted.contains(id);
-        self.edits.adopt_expiries(&listing.silences);
-        let mut plan = self.edits.lock().plan(&client.url, &listing.silences, is_wanted, now);
+        self.edits.change(|edits| edits.adopt_expiries(&listing.silences));
+        let lineage = &view.silences().owners().lineage;
+        let target = Target { url: &client.url, has_credentials: entry.has_credentials, lineage };
+        let mut plan = self.edits.lock().plan(target, &listing.silences, is_wanted, now);
 
         let mut errors = Vec::new();
         for silence in &plan.create {
-            if !self.create(client, silence, &mut errors).await {
+            if !self.create(client, entry.owner, silence, &mut errors).await {
                 // The silence that it replaces stays until the replacement is certain.
                 plan.expire.clear();
                 plan.is_waiting = true;
@@ -102,15 +107,18 @@ impl Upstream {
     /// The IDs of tocsin's live silences that an Alertmanager is to get.
     async fn wanted_by(&self, client: &Client, view: &DeliveryView) -> BTreeSet<String> {
         self.match_edits(view).await;
+        let owners = view.silences().owners();
+        let Some(entry) = owners.entry(client.set) else { return BTreeSet::new() };
         let (edits, now) = (self.edits.lock(), clock::now());
         let is_wanted = |id: &str| {
-            is_live(view, id, now) && edits.targets(id, scope(view, id)).contains(&client.entry)
+            is_live(view, id, now) && edits.targets(id, owners.of(id)).contains(&entry.owner)
         };
         edits.created(is_wanted).into_iter().collect()
     }
 
     /// Notes the handovers that fail because an Alertmanager's silences cannot be listed.
     pub(super) async fn note_unreachable(&self, client: &Client, err: &str) {
+        self.edits.change(|edits| edits.note_gone(|url| *url == *client.url, clock::now()));
         let Some(view) = self.engine.delivery().await else { return };
         let wanted = self.wanted_by(client, &view).await;
         let errors = wanted.iter().map(|id| not_handed_over(client, id, err)).collect();
@@ -121,18 +129,26 @@ impl Upstream {
     async fn create(
         &self,
         client: &Client,
+        entry: EntryKey,
         silence: &GettableSilence,
         errors: &mut Vec<String>,
     ) -> bool {
-        let Err(error) = client.create_silence(silence).await else {
-            tracing::info!(
-                component = "silences",
-                alertmanager = %client.url,
-                silence = silence.id,
-                comment = silence.comment,
-                "Handed a silence over to the Alertmanager"
-            );
-            return true;
+        let error = match client.create_silence(silence).await {
+            Ok(id) => {
+                tracing::info!(
+                    component = "silences",
+                    alertmanager = %client.url,
+                    silence = silence.id,
+                    comment = silence.comment,
+                    "Handed a silence over to the Alertmanager"
+                );
+                // A user may edit the copy beyond recognition before the next poll.
+                let (listed, replaces) =
+                    (vec![(id.clone(), entry)], vec![(id, silence.id.as_str().into())]);
+                self.note(SilenceNote { listed, replaces, ..SilenceNote::default() }).await;
+                return true;
+            }
+            Err(error) => error,
         };
 
         let (CreateError::Rejected(err) | CreateError::Unknown(err)) = &error;
@@ -169,14 +185,17 @@ impl Upstream {
     /// alerts in tocsin too. While other entries are still to get a silence, it applies only to them.
     pub(super) async fn finish_handovers(&self, active: &[Destination]) {
         let Some(view) = self.engine.delivery().await else { return };
-        self.mark_unknown_owners(&view).await;
         let now = clock::now();
+        // Once an original has expired, only the stored sighting of its copy can restore it.
+        self.edits.save().await;
         for (id, done) in self.handed_over(active, &view, now) {
-            let scope = scope(&view, &id);
+            let scope = view.silences().owners().of(&id);
+            // An entry that is down gets the copy by gossip.
+            let done = view.silences().owners().clusters.with_replicas(&done);
             let remaining = &scope - &done;
             let targets = self.edits.lock().targets(&id, scope);
             if !targets.is_subset(&done) {
-                self.set_owners(vec![(id.into(), remaining)]).await;
+                self.set_owners(id.into(), remaining).await;
                 continue;
             }
             tracing::info!(
@@ -187,7 +206,10 @@ impl Upstream {
             self.edits.lock().finish(&id);
             self.engine.send_input(Input::SilenceExpired(id.into())).await;
         }
-        self.edits.prune(now - view.plan().options().retention);
+        let oldest = now - view.plan().options().retention;
+        self.edits.change(|edits| {
+            edits.retain_copies(|id| is_live(&view, id, now)) | edits.prune(oldest)
+        });
         self.edits.save().await;
     }
 
@@ -200,8 +222,8 @@ impl Upstream {
     ) -> BTreeMap<String, BTreeSet<EntryKey>> {
         let mut urls = BTreeMap::<EntryKey, Vec<&str>>::new();
         for to in active {
-            if let Some(client) = self.client(to) {
-                urls.entry(client.entry).or_default().push(&to.url);
+            if let Some(entry) = view.silences().owners().entry(to.set) {
+                urls.entry(entry.owner).or_default().push(&to.url);
             }
         }
         let mut done = BTreeMap::<String, BTreeSet<EntryKey>>::new();

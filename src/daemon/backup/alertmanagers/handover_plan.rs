@@ -22,22 +22,22 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use uuid::Uuid;
 
-use crate::engine::EntryKey;
-use crate::model::{GettableSilence, Silence, SilenceState, Timestamp};
+use super::Caller;
+use super::lost_copies::Sighting;
+use crate::engine::mute::origin::Lineage;
+use crate::engine::{EntryKey, SilenceOrigin};
+use crate::model::{ApiTime, GettableSilence, Silence, SilenceState, Timestamp};
 
 /// Ten of Alertmanager's default gossip intervals.
 const ARRIVAL_TIME: Duration = Duration::from_secs(2);
 
-/// The ID of a silence that is to be handed over. Its UUID version, 8, tells peers that no
-/// Alertmanager created it.
-pub(crate) fn new_silence_id() -> SmolStr {
-    SmolStr::new(
-        uuid::Builder::from_custom_bytes(Uuid::new_v4().into_bytes()).into_uuid().to_string(),
-    )
+/// The ID of a silence that is to be handed over.
+pub(crate) fn new_silence_id(caller: Caller) -> SmolStr {
+    SilenceOrigin::handover_id(Uuid::new_v4().into_bytes(), caller == Caller::Anonymous)
 }
 
-pub(crate) fn is_handover_id(id: &str) -> bool {
-    Uuid::parse_str(id).is_ok_and(|id| id.get_version_num() == 8)
+pub(super) fn is_handover_id(id: &str) -> bool {
+    SilenceOrigin::of_id(id).is_some()
 }
 
 /// The expired version of a silence that an edit replaces. It is only just newer than the version
@@ -60,9 +60,18 @@ pub(crate) fn superseded(old: &Silence, now: Timestamp) -> Silence {
 pub(super) struct Edit {
     old: Option<GettableSilence>,
     new: Option<GettableSilence>,
+    /// If `old` was still waiting for its handover: the Alertmanager's silence that it replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    root: Option<GettableSilence>,
     /// The entries that receive the alerts that `new` has matched so far.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     entries: BTreeSet<EntryKey>,
+    /// Whether tocsin could not identify the client.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    anonymous: bool,
+    /// The live copies of `new`, by their IDs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    copies: BTreeMap<String, Sighting>,
 }
 
 impl Edit {
@@ -71,6 +80,7 @@ impl Edit {
     pub(super) fn new(
         old: Option<&Silence>,
         new: Option<&Silence>,
+        caller: Caller,
         now: Timestamp,
     ) -> Option<Self> {
         let [old, new] = [old, new].map(|silence| {
@@ -78,7 +88,12 @@ impl Edit {
                 .filter(|it| !it.is_acknowledgement() && it.state_at(now) != SilenceState::Expired);
             silence.map(|silence| GettableSilence::new(silence, now))
         });
-        (old.is_some() || new.is_some()).then_some(Self { old, new, entries: BTreeSet::new() })
+        (old.is_some() || new.is_some()).then(|| Self::of(old, new, caller))
+    }
+
+    fn of(old: Option<GettableSilence>, new: Option<GettableSilence>, caller: Caller) -> Self {
+        let anonymous = caller == Caller::Anonymous;
+        Self { old, new, root: None, entries: BTreeSet::new(), anonymous, copies: BTreeMap::new() }
     }
 
     fn creates(&self, id: &str) -> bool {
@@ -86,14 +101,34 @@ impl Edit {
     }
 
     fn ends_after(&self, time: Timestamp) -> bool {
-        self.old.iter().chain(&self.new).any(|silence| silence.ends_at.at > time)
+        // A copy can be extended upstream.
+        !self.copies.is_empty()
+            || self.old.iter().chain(&self.new).any(|silence| silence.ends_at.at > time)
     }
 
     /// Whether `theirs` is the silence that this edit replaces, extended upstream since tocsin
-    /// copied it.
-    fn was_extended(&self, theirs: &GettableSilence) -> bool {
-        let is_longer = |old: &GettableSilence| theirs.id == old.id && end(theirs) > end(old);
-        self.new.is_some() && self.old.as_ref().is_some_and(is_longer)
+    /// copied it, and not covered by the new one.
+    fn was_extended(&self, theirs: &GettableSilence, lineage: &Lineage) -> bool {
+        let is_longer = |old: &GettableSilence| {
+            (theirs.id == old.id || is_known_copy(theirs, old, lineage)) && end(theirs) > end(old)
+        };
+        let covers = |new: &GettableSilence| {
+            has_same_matchers(theirs, new)
+                && new.starts_at.at <= theirs.starts_at.at.max(new.updated_at.at)
+                && end(new) > end(theirs)
+        };
+        self.new.as_ref().is_some_and(|new| !covers(new))
+            && self.old.iter().chain(&self.root).any(is_longer)
+    }
+
+    /// Whether this edit restores a lost copy, and `theirs` is another that was not lost. Replicas
+    /// that do not gossip have one each.
+    fn has_sibling(&self, theirs: &GettableSilence) -> bool {
+        let is_same = |ours: &GettableSilence| is_alike(theirs, ours);
+        self.old
+            .as_ref()
+            .is_some_and(|old| old.id != theirs.id && !is_handover_id(&old.id) && is_same(old))
+            && self.new.as_ref().is_some_and(is_same)
     }
 }
 
@@ -106,8 +141,19 @@ enum Progress {
     Gossiped,
     /// It has a copy with this ID.
     Copied(String),
-    /// Its copy has expired.
-    Expired,
+    /// A user has edited or expired its copy, so the original must apply no longer.
+    Changed,
+}
+
+/// An Alertmanager that gets the edits.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Target<'a> {
+    /// Its push URL.
+    pub(super) url: &'a str,
+    /// If so, it gets no anonymous edit.
+    pub(super) has_credentials: bool,
+    /// Knows the copies that were made there, whatever has become of their content.
+    pub(super) lineage: &'a Lineage,
 }
 
 /// The requests for one Alertmanager, in this order.
@@ -145,8 +191,10 @@ impl Handover {
         &self.edits
     }
 
-    pub(super) fn push(&mut self, edit: Edit) {
+    pub(super) fn push(&mut self, mut edit: Edit) {
         if let Some(old) = &edit.old {
+            let earlier = self.edits.iter().find(|earlier| earlier.creates(&old.id));
+            edit.root = earlier.and_then(|it| it.root.clone().or_else(|| it.old.clone()));
             self.outstanding.remove(&old.id);
         }
         self.edits.push(edit);
@@ -164,7 +212,8 @@ impl Handover {
         let expired: Vec<_> = created.filter(|new| was_expired(&new.id)).cloned().collect();
         let has_changed = !expired.is_empty();
         for old in expired {
-            self.push(Edit { old: Some(old), new: None, entries: BTreeSet::new() });
+            let caller = Caller::of_handover(&old.id);
+            self.push(Edit::of(Some(old), None, caller));
         }
         has_changed
     }
@@ -180,10 +229,47 @@ impl Handover {
         created.filter(|new| wanted(&new.id)).map(|new| new.id.clone()).collect()
     }
 
-    /// The ID of the silence that was created here and of which `theirs` is an unchanged copy.
-    pub(super) fn original_id(&self, theirs: &GettableSilence) -> Option<String> {
-        let mut created = self.edits.iter().flat_map(|edit| &edit.new);
-        created.rfind(|new| is_exact_copy(theirs, new)).map(|new| new.id.clone())
+    /// Notes that a listing has a copy of `original`. Returns false unless that was created here.
+    pub(super) fn saw(&mut self, original: &str, copy: &str, sighting: &Sighting) -> bool {
+        let Some(edit) = self.edits.iter_mut().find(|edit| edit.creates(original)) else {
+            return false;
+        };
+        edit.copies.insert(copy.to_owned(), sighting.clone());
+        true
+    }
+
+    /// Notes that the Alertmanagers with these push URLs have disappeared. Returns true if that is new.
+    pub(super) fn note_gone(&mut self, is_gone: impl Fn(&str) -> bool, now: Timestamp) -> bool {
+        let sightings = self.edits.iter_mut().flat_map(|edit| edit.copies.values_mut());
+        let gone = sightings.filter(|it| it.gone_at.is_none() && is_gone(&it.url));
+        gone.map(|it| it.gone_at = Some(ApiTime::utc(now))).count() > 0
+    }
+
+    /// The IDs of the copies that a listing lacks, unless it has another copy of the same silence.
+    pub(super) fn unlisted_copies(&self, listed: &[GettableSilence]) -> Vec<String> {
+        let is_listed = |edit: &Edit, id: &str| {
+            listed.iter().any(|theirs| {
+                theirs.id == id || (!is_expired(theirs) && edit.copies.contains_key(&theirs.id))
+            })
+        };
+        let copies =
+            self.edits.iter().flat_map(|edit| edit.copies.keys().map(move |id| (edit, id)));
+        copies.filter(|(edit, id)| !is_listed(edit, id)).map(|(_, id)| id.clone()).collect()
+    }
+
+    /// Returns true, once, if a process that started at `started_at` and lacks this copy must get
+    /// it again.
+    pub(super) fn take_lost(&mut self, copy: &str, started_at: Timestamp) -> bool {
+        self.edits.iter_mut().any(|edit| {
+            edit.copies.get(copy).is_some_and(|sighting| sighting.was_lost_by(started_at))
+                && edit.copies.remove(copy).is_some()
+        })
+    }
+
+    /// Forgets the copies that have ended. Returns true if there were any.
+    pub(super) fn retain_copies(&mut self, is_live: impl Fn(&str) -> bool) -> bool {
+        let ended = |edit: &mut Edit| edit.copies.extract_if(.., |id, _| !is_live(id)).count();
+        self.edits.iter_mut().map(ended).sum::<usize>() > 0
     }
 
     /// Returns true if any of the entries is new for this silence.
@@ -230,20 +316,21 @@ impl Handover {
     /// whether one of tocsin's silences has not expired and is meant for that Alertmanager.
     pub(super) fn plan(
         &mut self,
-        url: &str,
+        Target { url, has_credentials, lineage }: Target<'_>,
         listed: &[GettableSilence],
         is_wanted: impl Fn(&str) -> bool,
         now: Timestamp,
     ) -> Plan {
         let mut plan = Plan::default();
-        for edit in &self.edits {
+        let is_allowed = |edit: &&Edit| !(edit.anonymous && has_credentials);
+        for edit in self.edits.iter().filter(is_allowed) {
             let Some(new) = &edit.new else { continue };
             plan.expire.extend(self.duplicates(new, listed));
             if !is_wanted(&new.id) {
                 continue;
             }
 
-            let found = self.find_copy(edit, new, listed);
+            let found = self.find_copy(edit, new, listed, lineage);
             let progress = self.progress.entry(new.id.clone()).or_default();
             if let Some(found) = found {
                 progress.insert(url.to_owned(), found);
@@ -272,20 +359,22 @@ impl Handover {
 
         // A silence stays until its replacement is there.
         if !plan.is_waiting {
-            let obsolete =
-                listed.iter().filter(|theirs| !is_expired(theirs) && self.is_obsolete(theirs));
+            let edits = self.edits.iter().filter(is_allowed);
+            let obsolete = listed.iter().filter(|theirs| {
+                !is_expired(theirs) && is_obsolete(theirs, edits.clone(), lineage)
+            });
             plan.expire.extend(obsolete.map(|theirs| theirs.id.clone()));
         }
         plan
     }
 
     /// The live silences of tocsin that the Alertmanagers at `urls` have taken over: one of them
-    /// has expired its copy, or each has a copy that applies in tocsin too.
+    /// has changed its copy, or each has a copy that applies in tocsin too.
     pub(super) fn handed_over(&self, urls: &[&str], is_live: impl Fn(&str) -> bool) -> Vec<String> {
         let is_done = |at: &BTreeMap<String, Progress>| {
             let has_copy =
                 |url: &&str| matches!(at.get(*url), Some(Progress::Copied(id)) if is_live(id));
-            urls.iter().any(|url| at.get(*url) == Some(&Progress::Expired))
+            urls.iter().any(|url| at.get(*url) == Some(&Progress::Changed))
                 || (!urls.is_empty() && urls.iter().all(has_copy))
         };
         self.progress
@@ -312,9 +401,11 @@ impl Handover {
         edit: &Edit,
         new: &GettableSilence,
         listed: &[GettableSilence],
+        lineage: &Lineage,
     ) -> Option<Progress> {
+        let is_known = |theirs: &GettableSilence| is_known_copy(theirs, new, lineage);
         let makes_it_redundant = |theirs: &GettableSilence| {
-            edit.was_extended(theirs)
+            edit.was_extended(theirs, lineage)
                 && !is_expired(theirs)
                 && has_same_matchers(theirs, new)
                 && theirs.starts_at.at <= new.starts_at.at
@@ -322,9 +413,13 @@ impl Handover {
         };
         let is_copy = |theirs: &&GettableSilence| {
             theirs.id == new.id
+                || is_known(theirs)
                 || is_exact_copy(theirs, new)
                 || self.is_changed_copy(theirs, new)
                 || makes_it_redundant(theirs)
+                || (edit.has_sibling(theirs)
+                    && !is_expired(theirs)
+                    && !is_obsolete(theirs, self.edits.iter(), lineage))
         };
 
         let best = listed
@@ -332,7 +427,8 @@ impl Handover {
             .filter(is_copy)
             .min_by_key(|&it| (is_expired(it), it.id == new.id, &it.id))?;
         Some(match best {
-            _ if is_expired(best) => Progress::Expired,
+            _ if is_expired(best) => Progress::Changed,
+            _ if is_known(best) && !is_alike(best, new) => Progress::Changed,
             _ if best.id == new.id => Progress::Gossiped,
             _ => Progress::Copied(best.id.clone()),
         })
@@ -350,19 +446,45 @@ impl Handover {
             && theirs.starts_at.at.unix_seconds() >= ours.updated_at.at.unix_seconds()
             && !self.edits.iter().any(belongs_to)
     }
+}
 
-    /// Whether the last edit that concerns `theirs` removed it.
-    fn is_obsolete(&self, theirs: &GettableSilence) -> bool {
-        let is_it = |ours: &GettableSilence| {
-            theirs.id == ours.id || (is_handover_id(&ours.id) && is_exact_copy(theirs, ours))
-        };
-        let removes = |edit: &Edit| match edit {
-            _ if edit.new.iter().any(is_it) => Some(false),
-            _ if edit.old.iter().any(is_it) => Some(!edit.was_extended(theirs)),
-            _ => None,
-        };
-        self.edits.iter().rev().find_map(removes).unwrap_or(false)
-    }
+/// Whether the last of these edits that concerns `theirs` removed it.
+fn is_obsolete<'a>(
+    theirs: &GettableSilence,
+    edits: impl DoubleEndedIterator<Item = &'a Edit>,
+    lineage: &Lineage,
+) -> bool {
+    let is_it = |ours: &GettableSilence| {
+        theirs.id == ours.id
+            || is_known_copy(theirs, ours, lineage)
+            || (is_handover_id(&ours.id) && is_exact_copy(theirs, ours))
+    };
+    let removes = |edit: &Edit| match edit {
+        _ if edit.new.iter().any(is_it) => Some(false),
+        _ if edit.old.iter().chain(&edit.root).any(is_it) => {
+            Some(!edit.was_extended(theirs, lineage))
+        }
+        _ => None,
+    };
+    edits.rev().find_map(removes).unwrap_or(false)
+}
+
+fn is_known_copy(theirs: &GettableSilence, ours: &GettableSilence, lineage: &Lineage) -> bool {
+    lineage.predecessor(&theirs.id).is_some_and(|id| *id == ours.id) && !is_handover_id(&theirs.id)
+}
+
+/// The one of tocsin's `handovers` that an Alertmanager's silence was made from. A peer has no edit to
+/// compare with, and the original may have been expired since, so the ends need not agree.
+pub(super) fn original_of<'a>(
+    theirs: &GettableSilence,
+    handovers: &'a [GettableSilence],
+) -> Option<&'a GettableSilence> {
+    let originals = handovers.iter().filter(|ours| {
+        has_same_content(theirs, ours)
+            && ours.starts_at.at.unix_seconds() <= theirs.starts_at.at.unix_seconds()
+            && theirs.starts_at.at.min(theirs.updated_at.at) <= ours.ends_at.at
+    });
+    originals.max_by_key(|ours| (end(ours) == end(theirs), ours.starts_at.at, ours.updated_at.at))
 }
 
 /// Whether `theirs` is what an Alertmanager makes of `ours`. It moves a start in the past to the
@@ -370,9 +492,12 @@ impl Handover {
 fn is_exact_copy(theirs: &GettableSilence, ours: &GettableSilence) -> bool {
     let starts = ours.starts_at.at.unix_seconds()
         ..=ours.starts_at.at.max(theirs.updated_at.at).unix_seconds();
-    end(theirs) == end(ours)
-        && starts.contains(&theirs.starts_at.at.unix_seconds())
-        && has_same_content(theirs, ours)
+    starts.contains(&theirs.starts_at.at.unix_seconds()) && is_alike(theirs, ours)
+}
+
+/// Whether they differ in nothing but their starts.
+fn is_alike(left: &GettableSilence, right: &GettableSilence) -> bool {
+    end(left) == end(right) && has_same_content(left, right)
 }
 
 fn has_same_content(left: &GettableSilence, right: &GettableSilence) -> bool {

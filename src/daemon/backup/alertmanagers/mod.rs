@@ -7,7 +7,9 @@ mod edit_log;
 mod handover;
 mod handover_plan;
 pub(crate) mod logs;
+mod lost_copies;
 mod plans;
+mod replicas;
 mod rounds;
 mod silence_copy;
 mod silence_owners;
@@ -21,7 +23,7 @@ use tokio::sync::watch;
 
 pub use self::alert_status::UpstreamStatus;
 use self::edit_log::EditLog;
-pub(crate) use self::handover_plan::{is_handover_id, new_silence_id, superseded};
+pub(crate) use self::handover_plan::{new_silence_id, superseded};
 use self::rounds::RoundRequests;
 use self::silenced::SilencedCache;
 pub use self::silenced::UpstreamSilences;
@@ -29,12 +31,32 @@ pub(crate) use self::status_reader::StatusReader;
 use crate::config::Coordinator;
 use crate::daemon::Options;
 use crate::daemon::actor::mailbox::EngineHandle;
+use crate::engine::SilenceOrigin;
 use crate::model::{Destination, printable_line};
 use crate::remote::alertmanager::Client;
 use crate::remote::alertmanager::client::{Clients, subscribe};
 
 /// How many failed handovers readiness names.
 const MAX_HANDOVER_WARNINGS: usize = 20;
+
+/// Who creates, edits or expires a silence. tocsin lends its credentials for an Alertmanager only to a
+/// client that it can identify.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Caller {
+    /// It has logged in, or is a local user who may use the Unix socket.
+    Identified,
+    Anonymous,
+}
+
+impl Caller {
+    /// Who made the handover with this ID.
+    fn of_handover(id: &str) -> Self {
+        match SilenceOrigin::of_id(id) {
+            Some(SilenceOrigin::Handover { is_anonymous: false }) => Self::Identified,
+            _ => Self::Anonymous,
+        }
+    }
+}
 
 /// The Alertmanagers' silence and alert APIs, shared by the daemon's tasks.
 #[derive(Debug)]

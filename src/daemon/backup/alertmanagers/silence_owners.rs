@@ -1,67 +1,41 @@
-//! Records in the engine which entries of `alertmanagers` own each silence, and finds the entries
-//! to which a silence that was made in tocsin is handed over.
+//! Tells the engine where the silences in a listing come from, and finds the entries to which a
+//! silence that was made in tocsin is handed over.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 use smol_str::SmolStr;
 
 use super::Upstream;
-use super::handover_plan::is_handover_id;
+use super::handover_plan::original_of;
 use crate::daemon::clock;
-use crate::engine::{DeliveryInput, DeliveryView, EntryKey, Input};
-use crate::model::{Silence, SilenceState};
+use crate::engine::{DeliveryInput, DeliveryView, EntryKey, Input, SilenceNote, SilenceOrigin};
+use crate::model::{ACKNOWLEDGEMENT, GettableSilence, Timestamp};
+use crate::net::blocking::run_sized;
+use crate::remote::alertmanager::Client;
 
-/// Acknowledgements and silences that were made in tocsin have no owner.
-pub(super) fn is_copy(silence: &Silence) -> bool {
-    !silence.is_acknowledgement() && !is_handover_id(&silence.id)
-}
-
-/// The entries to which one of tocsin's silences applies.
-pub(super) fn scope(view: &DeliveryView, id: &str) -> BTreeSet<EntryKey> {
-    let owners = view.silences().owners();
-    owners.of(id).filter(|keys| !keys.is_empty()).unwrap_or_else(|| owners.entries())
-}
+/// About what one silence takes in a listing.
+const SILENCE_BYTES: usize = 500;
 
 impl Upstream {
-    pub(super) async fn set_owners(&self, owners: Vec<(SmolStr, BTreeSet<EntryKey>)>) {
-        if !owners.is_empty() {
-            self.engine.send_input(Input::Delivery(DeliveryInput::SilenceOwners(owners))).await;
+    pub(super) async fn set_owners(&self, id: SmolStr, owners: BTreeSet<EntryKey>) {
+        let input = DeliveryInput::SilenceOwners(vec![(id, owners)]);
+        self.engine.send_input(Input::Delivery(input)).await;
+    }
+
+    pub(super) async fn note(&self, note: SilenceNote) {
+        if note != SilenceNote::default() {
+            self.engine.send_input(Input::Delivery(DeliveryInput::SilenceNote(note))).await;
         }
     }
 
-    /// Makes `entry` an owner of the silences that one of its Alertmanagers has `listed`.
-    pub(super) async fn add_owner(&self, entry: EntryKey, listed: &[Silence]) {
+    /// Notes that an Alertmanager's entry has the silences that it has `listed`, and which of them
+    /// were handed over.
+    pub(super) async fn note_origins(&self, client: &Client, listed: &[GettableSilence]) {
         let Some(view) = self.engine.delivery().await else { return };
-        let owners = view.silences().owners();
-        if !owners.entries().contains(&entry) {
-            return;
-        }
-        let oldest = clock::now() - view.plan().options().retention;
-        // A silence that was made beside local routes stays tocsin's own, even if a peer lists it.
-        let has_local_routes = view.plan().has_only_local_routes();
-        let is_own =
-            |id: &str| has_local_routes && !owners.is_copy(id) && view.silences().get(id).is_some();
-        let kept = listed.iter().filter(|it| is_copy(it) && it.ends_at > oldest && !is_own(&it.id));
-        let changed = kept.filter_map(|silence| {
-            let mut keys = owners.of(&silence.id).unwrap_or_default();
-            keys.insert(entry).then(|| (silence.id.clone(), keys))
-        });
-        self.set_owners(changed.collect()).await;
-    }
-
-    /// Marks the owner as unknown for the copies that no poll has found, such as a peer's.
-    pub(super) async fn mark_unknown_owners(&self, view: &DeliveryView) {
-        let (owners, now) = (view.silences().owners(), clock::now());
-        if !view.plan().has_backup() || owners.entries().len() < 2 {
-            return;
-        }
-        let unowned = view.silences().iter().filter(|(silence, _)| {
-            is_copy(silence)
-                && silence.state_at(now) != SilenceState::Expired
-                && owners.of(&silence.id).is_none()
-        });
-        let unknown = unowned.map(|(silence, _)| (silence.id.clone(), BTreeSet::new()));
-        self.set_owners(unknown.collect()).await;
+        let Some(entry) = view.silences().owners().entry(client.set) else { return };
+        let now = clock::now();
+        let note = || origins(&view, entry.owner, listed, now);
+        self.note(run_sized(listed.len() * SILENCE_BYTES, note)).await;
     }
 
     /// Notes which entries receive the firing alerts that tocsin's own silences match.
@@ -84,7 +58,47 @@ impl Upstream {
             live.into_iter().map(receivers).collect::<Vec<_>>()
         });
         for (id, entries) in matched.await.unwrap_or_default() {
-            self.edits.add_entries(&id, entries);
+            self.edits.change(|edits| edits.add_entries(&id, entries));
         }
     }
+}
+
+/// What a listing of `entry` adds to the engine's knowledge.
+fn origins(
+    view: &DeliveryView,
+    entry: EntryKey,
+    listed: &[GettableSilence],
+    now: Timestamp,
+) -> SilenceNote {
+    let (table, plan) = (view.silences(), view.plan());
+    let owners = table.owners();
+    let mut handovers = HashMap::<&str, Vec<GettableSilence>>::new();
+    for (silence, _) in table.iter().filter(|(it, _)| owners.origin(&it.id).is_handover()) {
+        handovers.entry(&silence.comment).or_default().push(GettableSilence::new(silence, now));
+    }
+
+    let mut note = SilenceNote::default();
+    for theirs in listed.iter().filter(|it| it.ends_at.at > now - plan.options().retention) {
+        let id = SmolStr::new(&theirs.id);
+        let is_first = owners.lineage.successors(&id).next().is_none();
+        match owners.origin(&id) {
+            _ if theirs.annotations.get(ACKNOWLEDGEMENT).is_some_and(|it| it == "true") => {}
+            SilenceOrigin::Handover { .. } => {
+                note.replaces.extend(is_first.then(|| (id.clone(), id)))
+            }
+            // A silence that was made beside local routes stays tocsin's own, even if a peer lists it.
+            SilenceOrigin::Local if plan.has_only_local_routes() && table.get(&id).is_some() => {}
+            SilenceOrigin::Local | SilenceOrigin::Copy { .. } => {
+                if is_first
+                    && owners.lineage.predecessor(&id).is_none()
+                    && let Some(candidates) = handovers.get(&*theirs.comment)
+                    && let Some(original) = original_of(theirs, candidates)
+                {
+                    note.replaces.push((id.clone(), SmolStr::new(&original.id)));
+                }
+                note.listed.extend((!owners.of(&id).contains(&entry)).then_some((id, entry)));
+            }
+        }
+    }
+    note
 }

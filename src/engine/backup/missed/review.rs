@@ -105,7 +105,7 @@ impl Engine {
         let Some(stored) = self.alerts.get_by_id(id) else { return false };
         stored.fires(Audience::Routes, now)
             && now < stored.alert.updated_at + MAX_RETRY_TIME
-            && self.delivery.silences.known_mute(id, now).is_none()
+            && self.delivery.silences.known_mute(id, &stored.alert.labels, now).is_none()
             && !matches!(self.backup_receipt(now, id), Receipt::Unwanted)
             && self.is_turned_on(&stored.alert.labels)
     }

@@ -49,7 +49,7 @@ impl Engine {
 
         let labels = &stored.alert.labels;
         let inhibits = |plan| delivery.inhibitor.muted_by(plan, labels, fired.end, &mut Vec::new());
-        let is_held = delivery.silences.known_mute(id, fired.end).is_some()
+        let is_held = delivery.silences.known_mute(id, labels, fired.end).is_some()
             || delivery.plan.as_deref().and_then(inhibits).is_some()
             || self.is_acknowledged(fired.end, id);
         if !is_held && !self.has_reached_local_route(id) {
@@ -79,7 +79,7 @@ impl Engine {
         // A silence may have been copied or compared only after the end.
         if !plan.reports_missed_pages()
             || plan.backup.as_ref().is_some_and(|policy| policy.is_dropped_everywhere(labels))
-            || delivery.silences.known_mute(id, fired.end).is_some()
+            || delivery.silences.known_mute(id, labels, fired.end).is_some()
         {
             return;
         }

@@ -23,6 +23,7 @@ use crate::engine::backup::pagers::paging::PROTECTION_LOST;
 use crate::engine::backup::pagers::rules::CopiedRules;
 use crate::engine::backup::pagers::timers::RouteTimers;
 use crate::engine::forwarding::ledger::Ledger;
+use crate::engine::mute::silence::Silences;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Alerts, Origin, StoredAlert};
 use crate::engine::store::direct_path::DirectPath;
@@ -36,11 +37,24 @@ pub(super) struct Decider<'a> {
     pub(super) policy: &'a BackupPolicy,
     pub(super) needs: &'a mut BackupNeeds,
     pub(super) copied_rules: Option<&'a CopiedRules>,
+    pub(super) silences: &'a Silences,
     pub(super) direct: &'a DirectPath,
     pub(super) ledger: &'a Ledger,
     pub(super) alerts: &'a Alerts,
     pub(super) grace: RestartGrace,
     pub(super) now: Timestamp,
+}
+
+/// The entries of `alertmanagers` that would not page for an alert.
+pub(super) fn non_paging(
+    stored: &StoredAlert,
+    silences: &Silences,
+    copied_rules: Option<&CopiedRules>,
+    now: Timestamp,
+) -> Vec<EntryHash> {
+    let labels = &stored.alert.labels;
+    let by_routes = || Some(copied_rules?.non_paging(labels));
+    silences.non_paging(stored.id, labels, now).or_else(by_routes).unwrap_or_default()
 }
 
 impl Decider<'_> {
@@ -61,10 +75,7 @@ impl Decider<'_> {
             return false;
         }
 
-        let non_paging = match &self.copied_rules {
-            Some(copied_rules) => copied_rules.non_paging(&alert.labels),
-            None => Vec::new(),
-        };
+        let non_paging = non_paging(stored, self.silences, self.copied_rules, self.now);
         self.start_timer_if_removed(stored, accepted.clone(), &non_paging);
 
         let at_alertmanager = self.at_alertmanager(stored, accepted, &non_paging);

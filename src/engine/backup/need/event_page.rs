@@ -95,7 +95,7 @@ impl Engine {
         let is_silenced = if self.polled_at <= grace.started_at {
             !silences.muting(labels, at).is_empty()
         } else {
-            silences.known_mute(stored.id, at).is_some()
+            silences.known_mute(stored.id, labels, at).is_some()
         };
 
         let copied_rules = self.backup.copied_rules.as_ref();

@@ -62,7 +62,7 @@ fn selectors(definitions: &[Vec<MatcherDefinition>]) -> Result<Vec<Matchers>, Pl
     definitions.iter().map(|matchers| compile(matchers).map(Matchers::from)).collect()
 }
 
-fn paging_flags(options: &Options) -> Result<Option<PagingFlags>, PlanError> {
+pub(in crate::engine) fn paging_flags(options: &Options) -> Result<Option<PagingFlags>, PlanError> {
     let Some(pagers) = &options.pagers else { return Ok(None) };
     Ok(Some(PagingFlags {
         pagers: Pagers::Followed(Regex::matcher(pagers).map_err(PlanError::Pagers)?),

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use super::decision::non_paging;
 use super::overdue::EntryHash;
 use super::withheld::Withheld;
 use crate::engine::engine::Engine;
@@ -30,7 +31,7 @@ impl Engine {
         for &id in ids {
             let Some(slot) = self.alerts.slot_of_id(id) else { continue };
             self.ledger.set_accepted(index, slot);
-            if self.non_paging(slot).contains(&by.set) {
+            if self.non_paging(slot, now).contains(&by.set) {
                 continue;
             }
 
@@ -107,7 +108,9 @@ impl Engine {
                 continue;
             }
 
-            let non_paging = self.non_paging(slot);
+            let rules = self.backup.copied_rules.as_ref();
+            let non_paging =
+                rules.map(|it| it.non_paging(&stored.alert.labels)).unwrap_or_default();
             let Some(needs) = &mut self.delivery.needs else { return };
             let is_waiting = needs.is_undecided(stored.id)
                 || matches!(
@@ -121,11 +124,8 @@ impl Engine {
         }
     }
 
-    /// The entries of `alertmanagers` that would not page for an alert.
-    fn non_paging(&self, slot: AlertSlot) -> Vec<EntryHash> {
-        match (&self.backup.copied_rules, self.alerts.at(slot)) {
-            (Some(copied_rules), Some(stored)) => copied_rules.non_paging(&stored.alert.labels),
-            _ => Vec::new(),
-        }
+    fn non_paging(&self, slot: AlertSlot, now: Timestamp) -> Vec<EntryHash> {
+        let (silences, rules) = (&self.delivery.silences, self.backup.copied_rules.as_ref());
+        self.alerts.at(slot).map(|it| non_paging(it, silences, rules, now)).unwrap_or_default()
     }
 }

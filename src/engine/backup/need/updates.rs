@@ -240,6 +240,7 @@ impl Engine {
             direct: &self.delivery.direct,
             needs,
             copied_rules,
+            silences: &self.delivery.silences,
             ledger: &self.ledger,
             alerts: &self.alerts,
             grace,

@@ -202,7 +202,8 @@ impl Engine {
     }
 
     fn silence(&self, now: Timestamp, id: AlertId) -> Option<Hold> {
-        let silence = self.delivery.silences.known_mute(id, now)?;
+        let labels = &self.alerts.get_by_id(id)?.alert.labels;
+        let silence = self.delivery.silences.known_mute(id, labels, now)?;
         Some(Hold::Muted(UpstreamMute::Silence(silence.id.clone())))
     }
 

@@ -311,6 +311,11 @@ impl Paging {
         if unknown.is_empty() { known } else { unknown }
     }
 
+    /// Returns false only if an entry's routes are known, and lead the alert to no pager.
+    pub(in crate::engine) fn may_page_at(&self, entry: &PagingEntry, received: &LabelSet) -> bool {
+        !entry.is_understood() || self.matches_nothing || self.reaches_pager(entry, received)
+    }
+
     fn reaches_pager(&self, entry: &PagingEntry, received: &LabelSet) -> bool {
         routes(entry.plans(), received).any(|(plan, route)| self.has_pager(plan, route))
     }

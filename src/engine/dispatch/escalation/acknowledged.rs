@@ -74,7 +74,8 @@ impl LocalDelivery {
         let member = group.member(id)?;
         self.silences.compare_acknowledgements(id, &member.alert.labels, now);
         let starts_at = latest(&self.silences, id, now)?.starts_at;
-        let is_covered = !self.silences.mutes(id, &member.alert.labels, now)
+        let root = self.plan.as_ref()?.root_of(group.role());
+        let is_covered = !self.silences.mutes(root, id, &member.alert.labels, now)
             && self
                 .firings
                 .review(group, member, &self.silences, &self.nflog, now)

@@ -113,11 +113,14 @@ impl LocalDelivery {
         let members = self.dispatcher.group(slot).into_iter().flat_map(|group| &group.members);
         let ids: Vec<AlertId> = members.map(|member| member.id).collect();
         let mut acknowledged = HashSet::new();
-        let Some(group) = self.dispatcher.group_mut(source) else { return acknowledged };
+        let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group_mut(source)) else {
+            return acknowledged;
+        };
+        let root = plan.root_of(group.role());
         for id in ids {
             let member = group.member(id).filter(|member| !member.alert.is_resolved_at(now));
             let member =
-                member.filter(|member| !self.silences.mutes(id, &member.alert.labels, now));
+                member.filter(|member| !self.silences.mutes(root, id, &member.alert.labels, now));
             let Some(member) = member else { continue };
             let firing = self.firings.review(group, member, &self.silences, &self.nflog, now);
             acknowledged.extend(firing.is_acknowledged(id, &self.silences, now).then_some(id));

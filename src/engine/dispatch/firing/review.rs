@@ -9,6 +9,8 @@
 //! moves back to 03:00. At 04:00, the log entry from 03:00 would keep the alert quiet until
 //! `repeat_interval`, so `due_since` moves forward to 04:00.
 
+use std::time::Duration;
+
 use super::{Firings, GroupFiring};
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::member::GroupMember;
@@ -17,6 +19,10 @@ use crate::engine::mute::silence::Silences;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, Silence, Timestamp};
+
+/// An acknowledgement that is removed this soon was a slip. The web UI offers Undo for 8s, and both
+/// writes can be slow.
+const UNDO_TIME: Duration = Duration::from_secs(30);
 
 impl Firings {
     /// The firing of a member of a routed group, as a flush at `now` finds it.
@@ -51,7 +57,7 @@ impl Firings {
 
         // An alert that has lost its acknowledgement is paged again.
         if !firing.is_acknowledged(member.id, silences, now) {
-            let all = silences.acknowledgements(member.id, now);
+            let all = silences.acknowledgements(member.id, now).filter(|it| !was_undone(it));
             let lost_at = all.map(|silence| applied_until(&firing, silence)).max();
             if let Some(lost_at) = lost_at.filter(|at| *at > self.tracked_since) {
                 firing.make_due(lost_at);
@@ -73,6 +79,11 @@ fn was_paged_before_arrival(
         (firing.due_since..firing.began_at).contains(&entry.timestamp)
             && entry.firing.contains(&member.hash)
     })
+}
+
+fn was_undone(acknowledgement: &Silence) -> bool {
+    let Silence { starts_at, ends_at, updated_at, .. } = acknowledgement;
+    updated_at >= ends_at && ends_at.since(*starts_at) < UNDO_TIME
 }
 
 /// When an acknowledgement stopped applying. One that is older than the firing stopped at the

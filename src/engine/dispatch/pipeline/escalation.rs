@@ -81,7 +81,7 @@ fn is_withdrawn(alert: &FlushAlert, context: &mut FlushContext<'_>) -> bool {
             .inhibitor
             .muted_in(context.plan, context.root(), labels, now, &mut Vec::new())
             .is_some()
-        || context.silences.muted_by(alert.id, labels, now).is_some()
+        || context.silences.muted_by(context.root(), alert.id, labels, now).is_some()
 }
 
 /// Runs a clock for each alert that the muting stages found firing, unmuted and unacknowledged.

@@ -13,7 +13,6 @@ use std::collections::HashSet;
 use super::context::FlushContext;
 use super::escalation::has_withdrawn;
 use super::fallback::has_nothing_to_send;
-use super::silence::is_overdue_elsewhere;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};
 use crate::engine::dispatch::flush::IntegrationRun;
@@ -123,15 +122,13 @@ fn present_mutes(
     context: &mut FlushContext<'_>,
 ) -> Vec<Option<Suppression>> {
     let root = context.root();
-    let FlushContext { plan, needs, inhibitor, silences, now, .. } = context;
+    let FlushContext { plan, inhibitor, silences, now, .. } = context;
     let mut scratch = Vec::new();
     let mute_of = |alert: &FlushAlert| {
         let labels = &alert.alert.labels;
         if inhibitor.muted_in(plan, root, labels, *now, &mut scratch).is_some() {
             Some(Suppression::Inhibition)
-        } else if silences.mutes(alert.id, labels, *now)
-            && !is_overdue_elsewhere(alert, plan, *needs, silences, *now)
-        {
+        } else if silences.mutes(root, alert.id, labels, *now) {
             Some(Suppression::Silence)
         } else {
             None

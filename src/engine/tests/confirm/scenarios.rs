@@ -123,18 +123,28 @@ fn an_alert_that_should_notify_no_one_is_not_overdue() {
 fn one_clusters_silence_does_not_excuse_anothers_lost_page() {
     for (is_copy, is_in_both, pages) in [(true, false, 1), (true, true, 0), (false, false, 0)] {
         let mut world = World::new(&upstream(), 1);
-        let silence = world.silence("a", 3600);
+        let DeliveryInput::PeerSilence { mut silence, expires_at } = world.silence("a", 3600)
+        else {
+            unreachable!()
+        };
         world.add_entry(&upstream());
         if is_in_both {
             world.silence("a", 3600);
         }
 
         if is_copy {
-            let keys = world.sidecar.engine.delivery().silences().table().owners().entries();
-            let owners = DeliveryInput::SilenceOwners(vec![("a-3600".into(), keys)]);
+            let known = world.sidecar.engine.delivery().silences().table().owners();
+            let listing = world.destinations().into_iter().take(1 + usize::from(is_in_both));
+            let keys = listing.map(|it| known.entry(it.set).unwrap().owner).collect();
+            let owners = DeliveryInput::SilenceOwners(vec![(silence.id.clone(), keys)]);
             world.sidecar.handle(Input::Delivery(owners));
+            world
+                .sidecar
+                .handle(Input::Delivery(DeliveryInput::PeerSilence { silence, expires_at }));
+        } else {
+            let new_id = std::mem::take(&mut silence.id);
+            world.sidecar.handle(Input::SilenceSet { silence, new_id });
         }
-        world.sidecar.handle(Input::Delivery(silence));
 
         world.answer("team", Answer::Refuse);
         world.fire("a");

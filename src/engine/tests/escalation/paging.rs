@@ -103,6 +103,17 @@ fn unacknowledging_pages_the_first_receiver_and_escalates_again() {
 }
 
 #[test]
+fn undoing_an_acknowledgement_at_once_pages_no_one_and_still_escalates() {
+    // The group is flushed at 5:30, between the second pair.
+    for (made, undone, escalated) in [("6:00", "6:08", "15:30"), ("5:25", "5:33", "25:30")] {
+        let mut world = World::new(definition());
+        world.at(made).acknowledge("a", "999:00");
+        world.at(undone).unacknowledge("a", made);
+        assert_eq!(world.sent_by("120:00"), ["0:30 oncall a", &format!("{escalated} lead a")]);
+    }
+}
+
+#[test]
 fn an_acknowledgement_that_expires_pages_again() {
     let mut world = World::new(definition());
     world.at("10:00").acknowledge("a", "32:00");

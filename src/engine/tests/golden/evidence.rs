@@ -14,7 +14,7 @@ use crate::engine::backup::need::stored_evidence::{
 use crate::engine::backup::need::withheld::WithheldAlerts;
 use crate::engine::backup::pagers::copies::{ConfigCopy, Copies};
 use crate::engine::persist::codec::Writer;
-use crate::engine::{DirectPath, Withheld};
+use crate::engine::{DirectPath, EntryStatus, SilenceNote, Withheld};
 use crate::model::AlertId;
 
 /// How many variants of `LastSeen` 0.5.0 has. Its samples do not change.
@@ -39,6 +39,15 @@ fn copies() -> Copies {
     let copy = ConfigCopy { plans: vec![Arc::new(values::plan())], is_current: true };
     let entries = keys.into_iter().map(|key| ([1; 16], (key, copy.clone()))).collect();
     Copies { entries, matched: Some(".*/pagerduty".to_owned()) }
+}
+
+pub(super) fn silence_note() -> SilenceNote {
+    let (key, routes) = copies().entries.into_values().next().unwrap();
+    SilenceNote {
+        listed: vec![(values::silence().id, key)],
+        replaces: vec![(values::silence().id, "earlier".into())],
+        entries: [(key, EntryStatus { replicas: [key].into(), routes })].into(),
+    }
 }
 
 pub(super) fn changes() -> EvidenceChanges {

@@ -282,6 +282,7 @@ fn events() -> Named<DeliveryInput> {
         DirectPath(Box::new(super::evidence::direct_path())),
         SilenceGone(silence().id),
         SilenceOwners(super::snapshot::silence_owners()),
+        SilenceNote(super::evidence::silence_note()),
         Overdue(OverdueChanges {
             added: vec![NewOverdue { id: AlertId(7), entry: [1; 16], firing: 8 }],
             removed: vec![(AlertId(9), [2; 16])],

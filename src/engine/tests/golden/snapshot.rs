@@ -125,6 +125,8 @@ pub(super) fn engine() -> Engine {
         delivery.nflog.merge(key, entry, Timestamp::ZERO);
     }
     delivery.silences.restore_owners(silence_owners().into_iter().collect());
+    let note = super::evidence::silence_note();
+    delivery.silences.restore_notes((note.replaces.into_iter().collect(), note.entries));
     delivery.needs = Some(backup_state());
     delivery.direct = super::evidence::direct_path();
     delivery.direct.has_list = true;

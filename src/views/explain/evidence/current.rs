@@ -1,6 +1,5 @@
 //! What the engine knows about a firing alert.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use smol_str::SmolStr;
@@ -96,7 +95,9 @@ impl Mute {
         let source = match live.mute_reason_in(root, alert, &targets)? {
             MuteReason::Inhibited(source) => source,
             MuteReason::Silenced(silence) => {
-                let reason = format!("silenced by {}", truncate_for_display(&silence.created_by));
+                let mut reason = format!("silenced{}", Silence::by(&silence.created_by));
+                let reach = live.delivery.as_ref()?.silences().owners().reach(&silence);
+                reason.extend(reach.note().map(|note| format!(" ({note})")));
                 return Some(Self {
                     silence: Some(silence.id.to_string()),
                     until: Some(silence.ends_at),
@@ -197,12 +198,14 @@ impl CurrentState {
 }
 
 fn silenced_upstream_since(live: &StatusView, alert: &LiveAlert) -> Option<Timestamp> {
-    let owners = live.delivery.as_ref()?.silences().owners();
-    let entries: BTreeSet<_> = owners.receivers(&alert.alert.labels).collect();
-    let is_everywhere = |silence: &&Arc<Silence>| {
-        !entries.is_empty() && owners.of(&silence.id).is_some_and(|own| own.is_superset(&entries))
-    };
-    live.silences(alert).into_iter().filter(is_everywhere).map(|silence| silence.starts_at).min()
+    let (table, labels) = (live.delivery.as_ref()?.silences(), &alert.alert.labels);
+    table.owners().receivers(labels).next()?;
+    let mut listed = live.silences(alert);
+    listed.retain(|silence| !table.owners().of(&silence.id).is_empty());
+    listed.sort_by_key(|silence| silence.starts_at);
+    let last =
+        (0..listed.len()).find(|last| table.mute_alertmanagers(&listed[..=*last], labels))?;
+    Some(listed[last].starts_at)
 }
 
 fn unusable_silences(live: &StatusView, alert: &LiveAlert) -> Vec<(Arc<Silence>, String)> {

@@ -8,7 +8,7 @@ use super::sentences::Sentences;
 use super::text::{list, seconds, sentence};
 use crate::history::AlertHistory;
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, PageReason,
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, PageReason, Silence,
     Timestamp, UpstreamMute, truncate_for_display,
 };
 use crate::views::explain::evidence::{AlertEvidence, distinct};
@@ -313,7 +313,7 @@ pub(super) fn muted(evidence: &AlertEvidence, mute: &UpstreamMute) -> String {
     match mute {
         UpstreamMute::Silence(id) => match evidence.silence(id) {
             Some(it) => {
-                format!("silenced by {} (silence {id})", truncate_for_display(&it.created_by))
+                format!("silenced{} (silence {id})", Silence::by(&it.created_by))
             }
             None => format!("silenced (silence {id})"),
         },

@@ -50,7 +50,9 @@ fn notification(
             (Some(acknowledgement.ends_at), text)
         }
         NotifyStatus::Notified { next, .. } | NotifyStatus::NotifiedBefore { next, .. } => {
-            (next, format!("Notify {name} again if still firing"))
+            let pause =
+                current.is_restored.then_some(". Its repeats are paused until it is resent");
+            (next, format!("Notify {name} again if still firing{}", pause.unwrap_or_default()))
         }
         NotifyStatus::Pending { .. } if current.restored_until.is_some() => return None,
         NotifyStatus::Pending { next } if current.is_restored => {

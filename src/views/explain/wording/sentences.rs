@@ -5,7 +5,9 @@ use std::time::Duration;
 use super::confirmation::muted;
 use super::text::{host, list, seconds, sentence, subject};
 use crate::history::{NotificationRecord, Zone};
-use crate::model::{Escalation, Timestamp, UpstreamMute, quote, truncate_for_display, ui_url};
+use crate::model::{
+    Escalation, Silence, Timestamp, UpstreamMute, quote, truncate_for_display, ui_url,
+};
 use crate::views::explain::evidence::{AlertEvidence, Mute};
 use crate::views::explain::verdict::{
     Attempts, Cause, Delivery, Failure, Hold, Impact, NotEscalated, Verdict,
@@ -126,8 +128,9 @@ impl Sentences<'_> {
             Cause::Upstream(_) => String::new(),
             Cause::SilencedUpstream { url, id, author } => {
                 format!(
-                    "The alert {} silenced by {author} at {} (silence {id}).",
+                    "The alert {} silenced{} at {} (silence {id}).",
                     self.is(),
+                    Silence::by(author),
                     host(url)
                 )
             }

@@ -69,7 +69,7 @@ fn changes(evidence: &AlertEvidence) -> Vec<Event> {
 /// then.
 fn silence_events(evidence: &AlertEvidence, silence: &Silence) -> Vec<Event> {
     let Silence { starts_at, ends_at, created_by, comment, .. } = silence;
-    let by = if created_by.is_empty() { String::new() } else { format!(" by {created_by}") };
+    let by = Silence::by(created_by);
     let (kind, start, end) = if silence.is_acknowledgement() {
         ("acknowledged", format!("Acknowledged{by}"), format!("Acknowledgement{by} ended"))
     } else {
@@ -100,7 +100,7 @@ fn successor<'a>(evidence: &'a AlertEvidence, old: &Silence) -> Option<&'a Silen
         !old.is_acknowledgement()
             && !new.is_acknowledgement()
             && (new.starts_at..new.ends_at).contains(&old.ends_at)
-            && (&new.created_by, &new.matcher_sets) == (&old.created_by, &old.matcher_sets)
+            && new.matcher_sets == old.matcher_sets
     })
 }
 

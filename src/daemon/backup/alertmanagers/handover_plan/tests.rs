@@ -1,5 +1,7 @@
 //! The handover against model Alertmanagers, in virtual time.
 
+use std::sync::LazyLock;
+
 use super::*;
 use crate::model::{MatchType, SilenceMatcher};
 
@@ -7,6 +9,11 @@ const URLS: [&str; 2] = ["one", "two"];
 
 fn at(seconds: i64) -> Timestamp {
     Timestamp::from_unix(1_700_000_000 + seconds, 0)
+}
+
+fn open(url: &str) -> Target<'_> {
+    static UNKNOWN: LazyLock<Lineage> = LazyLock::new(Lineage::default);
+    Target { url, has_credentials: false, lineage: &UNKNOWN }
 }
 
 fn silence(id: &str, job: &str, starts: i64, ends: i64) -> Silence {
@@ -93,8 +100,8 @@ impl World {
         self.now += 1;
         let old = old.map(|id| self.local.0[id].clone());
         let now = at(self.now);
-        let new = silence(&new_silence_id(), job, self.now, ends);
-        self.handover.push(Edit::new(old.as_ref(), Some(&new), now).unwrap());
+        let new = silence(&new_silence_id(Caller::Identified), job, self.now, ends);
+        self.handover.push(Edit::new(old.as_ref(), Some(&new), Caller::Identified, now).unwrap());
         old.iter().for_each(|old| self.local.merge(&superseded(old, now)));
         self.local.merge(&new);
         new.id
@@ -102,7 +109,8 @@ impl World {
 
     fn expire(&mut self, id: &str) {
         self.now += 1;
-        self.handover.push(Edit::new(self.local.0.get(id), None, at(self.now)).unwrap());
+        self.handover
+            .push(Edit::new(self.local.0.get(id), None, Caller::Identified, at(self.now)).unwrap());
         self.local.expire(id, at(self.now));
     }
 
@@ -119,7 +127,8 @@ impl World {
         let listed: Vec<_> =
             theirs.0.values().map(|silence| GettableSilence::new(silence, now)).collect();
         self.handover.adopt_expiries(&listed);
-        let plan = self.handover.plan(URLS[index], &listed, |id| self.local.is_live(id, now), now);
+        let plan =
+            self.handover.plan(open(URLS[index]), &listed, |id| self.local.is_live(id, now), now);
         self.in_flight.extend(plan.create.iter().map(|silence| (index, silence.clone())));
         self.local.merge_all(theirs);
         plan.expire.iter().for_each(|id| theirs.expire(id, now));
@@ -328,7 +337,7 @@ fn an_edit_never_shortens_a_silence_that_was_extended_upstream() {
     // The extension is older than the edit, so it would lose if the newest change won.
     let extended = Silence { updated_at: at(50), ..silence("old", "shop", 0, 7200) };
     for (job, ends, expected) in
-        [("shop", 900, &[7200][..]), ("bank", 900, &[900, 7200]), ("shop", 9000, &[7200, 9000])]
+        [("shop", 900, &[7200][..]), ("bank", 900, &[900, 7200]), ("shop", 9000, &[9000])]
     {
         let mut world = World::with_upstream_silence();
         world.alertmanagers.iter_mut().for_each(|theirs| theirs.merge(&extended));
@@ -369,7 +378,76 @@ fn the_stored_format_is_read() {
         "comment":"","createdBy":"","endsAt":"2023-11-14T23:13:20.000Z","startsAt":"2023-11-14T22:13:20.000Z",
         "matchers":[{"isEqual":true,"isRegex":false,"name":"job","value":"shop"}]}}]"#;
     let mut handover = Handover::restore(serde_json::from_str(stored).unwrap());
-    assert!(handover.plan("one", &[], |id| id == "a", at(0)).is_waiting);
-    assert_eq!(handover.plan("one", &[], |id| id == "a", at(2)).create.len(), 1);
+    assert!(handover.plan(open("one"), &[], |id| id == "a", at(0)).is_waiting);
+    assert_eq!(handover.plan(open("one"), &[], |id| id == "a", at(2)).create.len(), 1);
     assert_eq!([3599, 3600].map(|time| handover.prune(at(time))), [false, true]);
+}
+
+#[test]
+fn an_alertmanager_with_credentials_gets_no_anonymous_edit() {
+    let theirs = [
+        silence("old", "shop", 0, 600),
+        silence("a", "bank", 200, 600),
+        silence("b", "bank", 200, 600),
+    ];
+    let listed = theirs.each_ref().map(|silence| GettableSilence::new(silence, at(100)));
+    for (has_credentials, created, expired) in [(false, 1, &["b", "old"][..]), (true, 0, &[])] {
+        let mut handover = Handover::default();
+        // The second imitates two of the Alertmanager's silences, which makes one a duplicate.
+        for (old, job) in [(Some(&theirs[0]), "db"), (None, "bank")] {
+            let new = silence(&new_silence_id(Caller::Anonymous), job, 200, 600);
+            handover.push(Edit::new(old, Some(&new), Caller::Anonymous, at(100)).unwrap());
+        }
+        let plan =
+            handover.plan(Target { has_credentials, ..open("one") }, &listed, |_| true, at(100));
+        assert_eq!(plan.create.len(), created);
+        assert_eq!(Vec::from_iter(plan.expire), expired);
+    }
+}
+
+#[test]
+fn a_copy_is_restored_once_and_only_if_it_was_seen_shortly_before_a_restart() {
+    for (gone_at, started_at, is_restored) in [
+        (None, 230, true),
+        (Some(210), 4000, true),
+        (None, 231, false),
+        (Some(3000), 4000, false),
+        (Some(210), 0, false),
+    ] {
+        let mut world = World::new(0);
+        let id = world.set(None, "shop", 9000);
+        let sighting = Sighting { url: "one".to_owned(), at: ApiTime::utc(at(200)), gone_at: None };
+        assert!(world.handover.saw(&id, "copy", &sighting));
+        for later in gone_at.into_iter().flat_map(|first| [first, first + 60]) {
+            world.handover.note_gone(|_| true, at(later));
+        }
+        world.restart();
+        let taken = [(); 2].map(|()| world.handover.take_lost("copy", at(started_at)));
+        assert_eq!(taken, [is_restored, false], "gone at {gone_at:?}, started at {started_at}");
+    }
+}
+
+#[test]
+fn a_restored_copy_goes_only_to_the_replica_that_has_lost_it() {
+    let mut world = World::new(0);
+    world.set(None, "shop", 3600);
+    world.settle(false);
+    let lost = std::mem::take(&mut world.alertmanagers[0]).0.into_keys().next().unwrap();
+    world.set(Some(&lost), "shop", 3600);
+    world.settle(false);
+    world.assert_upstream(&[3600]);
+    assert_eq!(world.created, 3);
+}
+
+#[test]
+fn two_edits_of_a_silence_that_was_extended_upstream_leave_one() {
+    for (ends, expected) in [(1200, 7200), (9000, 9000)] {
+        let mut world = World::with_upstream_silence();
+        let extended = Silence { updated_at: at(50), ..silence("old", "shop", 0, 7200) };
+        world.alertmanagers.iter_mut().for_each(|theirs| theirs.merge(&extended));
+        let first = world.set(Some("old"), "shop", 900);
+        world.set(Some(&first), "shop", ends);
+        world.settle(true);
+        world.assert_upstream(&[expected]);
+    }
 }
