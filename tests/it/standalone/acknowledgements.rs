@@ -164,9 +164,11 @@ async fn ack_does_not_cover_an_older_alert_that_arrives_later() {
 async fn what_one_response_cannot_cover_is_counted_and_comes_first_in_the_next() {
     let sink = Sink::start().await;
     let tocsin = TocsinBuilder::new(&alertmanager_yml(&sink)).start().await;
-    // Too many others to keep out of a shared acknowledgement.
-    push(&tocsin, &nodes(0..350)).await;
-    let path = "/api/v1/acknowledgements?state=firing,acknowledged&filter=node=~\"1?.?.|20.\"";
+    // Too many others to keep out of a shared acknowledgement, and names too long to list.
+    let long = |node| json!({ "alertname": "Down", "node": format!("{node}{}", "x".repeat(100)) });
+    push(&tocsin, &Vec::from_iter((0..350).map(long))).await;
+    let path =
+        "/api/v1/acknowledgements?state=firing,acknowledged&filter=node=~\"(1?.?.|20.)x{100}\"";
     let cover = tocsin.json(path).await["toAcknowledge"].take();
     assert_eq!([&cover["alerts"], &cover["left"]], [200, 10]);
     create(&tocsin, &cover["matcherSets"][0], true).await;
@@ -192,7 +194,8 @@ async fn unack_removes_every_acknowledgement_and_repeats_resume() {
     tocsin.printed(&["ack", "node=a", "--author=ben"]).await;
     assert_eq!(tocsin.json("/api/v1/groups").await["counts"]["acknowledged"], 2);
     let removed = "Removed the acknowledgement by ana (2 alerts, 1 not matching node=a).\n\
-                   Removed the acknowledgement by ben (1 alert).\nThe next flush notifies again.\n";
+                   Removed the acknowledgement by ben (1 alert).\n\
+                   The next flush notifies again, unless the acknowledgement was under 30s old.\n";
     assert_eq!(unack("node=a").await, (Some(0), removed.to_owned()));
     assert_eq!(tocsin.json("/api/v1/groups").await["counts"]["firing"], 2);
     let before = sink.bodies().len();

@@ -214,6 +214,7 @@ async fn a_cluster_pages_once_more_after_unacknowledge() {
     expect(&sink, "lead", &["+a"]).await;
 
     succeed(&peers[1], &["ack", "Down"]).await;
+    let undo_time = tokio::time::sleep(Duration::from_secs(30));
     for peer in &peers {
         eventually("the peer has the acknowledgement", || async {
             (peer.json("/api/v1/groups").await["counts"]["acknowledged"] == 1).then_some(())
@@ -223,6 +224,7 @@ async fn a_cluster_pages_once_more_after_unacknowledge() {
     let_groups_flush(&peers[0], &sink).await;
     expect(&sink, "oncall", &["+a"]).await;
 
+    undo_time.await;
     succeed(&peers[2], &["unack", "Down"]).await;
     expect(&sink, "oncall", &["+a", "+a"]).await;
     expect(&sink, "lead", &["+a", "+a"]).await;
