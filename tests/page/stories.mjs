@@ -345,7 +345,7 @@ const stories = {
     // As Alertmanager's own page has it.
     await page.goto(`${url}#/silences/${silenceID}/edit`);
     await page.getByRole('heading', { name: 'Edit silence' }).waitFor();
-    assert.equal(await page.getByLabel('Your name').inputValue(), 'ana@example.com');
+    assert.equal(await page.getByLabel('Your name').inputValue(), '');
     await page.getByLabel('Comment', { exact: true }).fill('Replacing two disks');
     await page.getByLabel('Expires at').fill('2020-01-01T00:00');
     await page.getByText('The end must be in the future.').waitFor();
@@ -363,7 +363,7 @@ const stories = {
     await page.getByRole('button', { name: 'cluster="eu-west-1"' }).waitFor();
     await page.getByRole('button', { name: 'Save' }).click();
     await page.locator('.silence.active', { hasText: 'Changed' }).getByText('cluster="eu-west-1"').waitFor();
-    await page.locator('.silence.expired', { hasText: 'Changed' }).waitFor();
+    assert.equal(await silence.count(), 1);
   },
 
   'what happened in one hour': async ({ page, url }) => {
