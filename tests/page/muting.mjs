@@ -13,23 +13,23 @@ const DEVICES = {
 const SLOW = { offline: false, latency: 200, downloadThroughput: -1, uploadThroughput: -1 };
 const HOUR = 3_600_000;
 
-const button = (scope, name) => scope.getByRole('button', { name, exact: true });
-const toast = (page, text) => page.locator('.toast').getByText(text).waitFor();
-const get = async (tocsin, path) => (await fetch(`${tocsin.url}api/${path}`)).json();
-const alerts = (alertname, ...instances) => instances.map(instance => ({ labels: { alertname, instance } }));
-const counts = async (tocsin, name) => (await get(tocsin, `v1/groups?filter=alertname=${name}`)).counts;
+export const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+export const toast = (page, text) => page.locator('.toast').getByText(text).waitFor();
+export const get = async (tocsin, path) => (await fetch(`${tocsin.url}api/${path}`)).json();
+export const alerts = (alertname, ...instances) => instances.map(instance => ({ labels: { alertname, instance } }));
+export const counts = async (tocsin, name) => (await get(tocsin, `v1/groups?filter=alertname=${name}`)).counts;
 
-async function active(tocsin, name) {
+export async function active(tocsin, name) {
   const filter = name ? `?filter=alertname=${name}` : '';
   return (await get(tocsin, `v2/silences${filter}`)).filter(({ status }) => status.state === 'active');
 }
 
-function silence(value, hours, comment = '') {
+export function silence(value, hours, comment = '') {
   const times = { startsAt: new Date(Date.now() - HOUR), endsAt: new Date(Date.now() + hours * HOUR) };
   return { matchers: [{ name: 'alertname', value, isRegex: false }], ...times, createdBy: 'bob', comment };
 }
 
-async function eventually(condition) {
+export async function eventually(condition) {
   for (const deadline = Date.now() + 60_000; !(await condition()); await new Promise(done => setTimeout(done, 100)))
     assert.ok(Date.now() < deadline, `timed out waiting for ${condition}`);
 }
@@ -236,7 +236,7 @@ async function formAgreesWithCommand({ page, open, tocsin }) {
 }
 
 /** Runs tests one after the other, with one tocsin and one browser profile. */
-async function run(browser, { address }, report, device, chosen, network) {
+export async function run(browser, { address }, report, device, chosen, network) {
   const running = [];
   const keep = async starting => running[running.push(await starting) - 1];
   const start = files => keep(startTocsin({ files }));
@@ -256,7 +256,7 @@ async function run(browser, { address }, report, device, chosen, network) {
     await Promise.all([page.touchscreen.tap(...middle), page.touchscreen.tap(...middle)]);
   };
   for (const [name, test] of Object.entries(chosen))
-    await report(`muting: ${name} (${device})`, async () => {
+    await report(`${name} (${device})`, async () => {
       await test({ page, open, press, pressTwice, start, keep, tocsin, address, hasTouch });
       assert.deepEqual(errors.splice(0), []);
     });
@@ -265,7 +265,8 @@ async function run(browser, { address }, report, device, chosen, network) {
 }
 
 /** The runs mostly wait for the network, so they go side by side. */
-export async function testMuting(browser, receivers, report) {
+export async function testMuting(browser, receivers, reportAs) {
+  const report = (name, test) => reportAs(`muting: ${name}`, test);
   await Promise.all(Object.keys(DEVICES).map(device => run(browser, receivers, report, device, tests, SLOW)));
   await Promise.all([
     run(browser, receivers, report, 'desktop', desktopTests, SLOW),

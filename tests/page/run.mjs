@@ -17,6 +17,7 @@ import { alertmanagerYml, alerts, silences } from './night.mjs';
 import { testPaging } from './paging.mjs';
 import { ALL, takePictures } from './pictures.mjs';
 import { testRules } from './rules.mjs';
+import { testSilences } from './silences.mjs';
 import { tellStories } from './stories.mjs';
 import { startReceivers, startTocsin } from './tocsin.mjs';
 
@@ -81,6 +82,7 @@ if (isWanted('features')) await testFeatures(browser, flags.save, report);
 if (isWanted('features')) await testForwarder(browser, receivers, report);
 if (isWanted('features')) await testJobs(browser, receivers, flags.save, report);
 if (isWanted('muting')) await testMuting(browser, receivers, report);
+if (isWanted('muting')) await testSilences(browser, receivers, report);
 if (isWanted('paging')) await testPaging(browser, receivers, flags.save, report);
 if (isWanted('rules')) await testRules(browser, receivers, flags.save, report);
 for (const tocsin of running) await tocsin.remove();

@@ -128,7 +128,7 @@ function alertRow({ fingerprint, labels, summary, state, since }, shared, sorted
  */
 function actions(group, params, feed) {
   const { notifies, count, labels, unacknowledged, acknowledgements } = group;
-  const silence = html`<button @click=${() => openSilenceForm([labels], count)}>Silence…</button>`;
+  const silence = html`<button @click=${() => openSilenceForm(filterFor(labels), count)}>Silence…</button>`;
   if (notifies === 'shadow') return html`<p class="faint">This tocsin is in shadow mode and sends no notifications.</p>`;
   if (notifies === 'alertmanagers')
     return html`

@@ -4,7 +4,7 @@ import { acknowledgementsUrl } from './acknowledgements.js';
 import { openLink } from './address.js';
 import { askForAuthor, knownAuthor } from './author.js';
 import { send } from './feed.js';
-import { fromApi, matchersFor, narrowed, printMatchers } from './matchers.js';
+import { fromApi, printMatchers } from './matchers.js';
 import { number, plural, sum } from './parts.js';
 import { attempt, showToast } from './screen.js';
 import { HOUR, now } from './time.js';
@@ -73,10 +73,8 @@ function describe(selections) {
 }
 
 /** Opens the form for a silence of `expected` alerts: it warns if the matchers match more. */
-export function openSilenceForm(labelSets, expected, viewFilter) {
-  if (!labelSets.length) return;
-  const filter = encodeURIComponent(narrowed(viewFilter, matchersFor(labelSets)));
-  openLink(`#/silences/new?filter=${filter}&expected=${expected}`);
+export function openSilenceForm(filter, expected) {
+  openLink(`#/silences/new?filter=${encodeURIComponent(filter)}&expected=${expected}`);
 }
 
 export function copyLink() {

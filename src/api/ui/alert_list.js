@@ -6,6 +6,7 @@ import { acknowledgeSelected, openSilenceForm, unacknowledge } from './actions.j
 import { linkHere, linkTo, openLink, readAddress, replaceLink } from './address.js';
 import { send } from './feed.js';
 import { icon } from './icons.js';
+import { filterFor, fromApi, matchersFor, narrowed } from './matchers.js';
 import { age, labelList, number, plural, sum } from './parts.js';
 import { differingFirst, differingLabel, ownLabels } from './row_labels.js';
 import { attempt, draw } from './screen.js';
@@ -16,11 +17,14 @@ import { groupStatus, outcomeIcon } from './verdict.js';
 export const DEFAULT_STATES = 'firing,acknowledged';
 
 const ALERTS_PER_PAGE = 100;
+const ANY_NAME = { name: 'alertname', operator: '=~', value: '.+' };
 
 const opened = new Set();
 const selected = new Set();
 /** The groups as they were when the pointer came over the list: no row moves under it. */
 let frozen;
+/** The alert whose group was last opened for it. The user may close that group again. */
+let revealed;
 
 export function alertList(groups, isWaiting, address, feed) {
   if (isWaiting) frozen = undefined;
@@ -65,6 +69,11 @@ function groupRow(group, { view, params }, feed, sorted, shownReasons) {
   const isSingle = group.count === 1;
   const labels = sorted(rowLabels(group));
   const shownLabels = isSingle ? ownLabels(labels) : group.labels.alertname ? labels.slice(1) : [];
+  const shown = params.get('alert');
+  if (shown !== revealed && !isSingle && group.alerts.some(({ fingerprint }) => fingerprint === shown)) {
+    revealed = shown;
+    opened.add(group.key);
+  }
   const isPaged = params.get('open') === group.key;
   const isOpen = isPaged || opened.has(group.key);
   const link = linkTo(view, params, { alert: group.alerts[0].fingerprint, time: null });
@@ -208,7 +217,7 @@ export function silenceChosen(key, feed) {
   if (!alert) return silenceGroups(chosenGroups(key, feed));
   attempt(async () => {
     const { count, labels } = await send('GET', acknowledgementsUrl(alertQuery(alert)));
-    if (count) openSilenceForm([labels], count);
+    if (count) openSilenceForm(filterFor(labels), count);
   });
 }
 
@@ -247,15 +256,31 @@ function isAcknowledged({ count, notifications }) {
 
 /** Selects a row's alerts under the view's filters. If the row lists them all, one that has joined since is left out. */
 function rowQuery({ key, count, alerts }) {
-  const { params } = readAddress();
-  const view = [...params].filter(([name]) => ['filter', 'text', 'receiver', 'group'].includes(name));
   const listed = count === alerts.length && { fingerprint: alerts.map(({ fingerprint }) => fingerprint).join() };
-  return { ...Object.fromEntries(view), state: params.get('state') || DEFAULT_STATES, row: key, ...listed };
+  return { ...viewQuery(), row: key, ...listed };
 }
 
+function viewQuery() {
+  const { params } = readAddress();
+  const view = [...params].filter(([name]) => ['filter', 'text', 'receiver', 'group'].includes(name));
+  return { ...Object.fromEntries(view), state: params.get('state') || DEFAULT_STATES };
+}
+
+/** The rows' labels can match more than the rows show, as after a search. The server knows what keeps the others out. */
 function silenceGroups(groups) {
+  if (!groups.length) return;
   selected.clear();
-  openSilenceForm(groups.map(rowLabels), countAlerts(groups), readAddress().params.get('filter'));
+  const { params } = readAddress();
+  const grouping = params.get('group');
+  const labels = groups.map(group => ({ ...(grouping && { [grouping]: '' }), ...rowLabels(group) }));
+  // A silence needs one matcher that does not match the empty string.
+  const isValid = Object.keys(labels[0]).some(name => labels.every(one => one[name]));
+  const silence = narrowed(params.get('filter'), [...matchersFor(labels), ...(isValid ? [] : [ANY_NAME])]);
+  const view = Object.entries({ ...viewQuery(), silence });
+  attempt(async () => {
+    const { toSilence } = await send('GET', acknowledgementsUrl([...view, ...groups.map(({ key }) => ['row', key])]));
+    openSilenceForm(narrowed(silence, fromApi(toSilence)), countAlerts(groups));
+  });
 }
 
 function countAlerts(groups) {

@@ -55,18 +55,15 @@ export function authorDialog() {
   `;
 }
 
-/**
- * The silence form's field. The name is optional, as in Alertmanager.
- * @param {string} [previous] The author of the silence that is being edited.
- */
-export function authorField(previous) {
+/** The silence form's field. The name is optional, as in Alertmanager. */
+export function authorField() {
   if (serverUser) return html`<p class="faint">Author: <bdi>${serverUser}</bdi></p>`;
   /** @param {{ target: HTMLInputElement }} event */
   const remember = ({ target }) => rememberAuthor(target.value);
   return html`
     <label>
       Your name or email
-      <input name="author" autocomplete="email" value=${previous || knownAuthor()} @change=${remember} />
+      <input name="author" autocomplete="email" value=${knownAuthor()} @change=${remember} />
     </label>
   `;
 }

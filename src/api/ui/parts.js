@@ -62,7 +62,7 @@ const NOTIFICATIONS = {
   nobody: one => html`<b>${one.receiver}</b> has no integrations`,
   dropped: one => html`Not sent to <b>${one.receiver}</b>`,
   acknowledged: one => html`Acknowledged${byAuthor(one.by)} ${ago(one.at)}`,
-  silenced: one => html`Silenced${byAuthor(one.by)}, ${distance(one.until)} left`,
+  silenced: one => html`Silenced${byAuthor(one.by)}${one.note && ` (${one.note})`}, ${distance(one.until)} left`,
   inhibited: one => html`Inhibited by <b>${one.by}</b>`,
   muted: one =>
     html`Muted ${one.outside ? 'outside' : 'by'} <b>${one.by}</b>${one.until && html`, ${distance(one.until)} left`}`,
@@ -78,7 +78,7 @@ export function notificationList(notifications, leadingItems) {
     // Who was paged in place of the Alertmanagers must stay visible.
     if (named.length <= (named.some(one => one.upstream) ? 3 : 2) || same.length < 2) return same;
     const receivers = same.map(one => one.receiver);
-    return { ...same[0], receiver: nameList(receivers, 1), by: nameList(same.map(one => one.by).filter(Boolean), 1) };
+    return { ...(same.find(one => one.note) ?? same[0]), receiver: nameList(receivers, 1), by: nameList(same.map(one => one.by).filter(Boolean), 1) };
   });
   const item = one => html`
     <li class=${one.state} title=${one.error}>

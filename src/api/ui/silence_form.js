@@ -6,7 +6,7 @@ import { askAgain, linkTo, openLink, replaceLink } from './address.js';
 import { authorField, knownAuthor } from './author.js';
 import { send } from './feed.js';
 import { fromApi, printMatcher, printMatchers, toApi } from './matchers.js';
-import { caution, choiceButton, plural, waitingFor } from './parts.js';
+import { caution, choiceButton, plural, sum, waitingFor } from './parts.js';
 import { showToast } from './screen.js';
 import { fieldHints, filterRequest, readField, resetFields } from './search.js';
 import { forwardsOnly } from './settings.js';
@@ -22,7 +22,14 @@ const COMMENTS = ['Working on it', 'Maintenance', 'Known issue'];
 
 /** What has been entered. Each matcher can be switched off and on again; `endsAt` counts instead of `duration`. */
 const EMPTY = { matchers: [], typed: '', duration: 2 * HOUR, comment: '' };
-/** `id` and `silence` are of the one that is changed. */
+/** What two people can both change: its name, its keys in `draft`, and its value in a silence. */
+const FIELDS = [
+  ['matchers', ['matchers'], ({ matchers }) => fromApi(matchers).map(printMatcher).sort().join()],
+  ['start', ['startsAt'], ({ status, startsAt }) => status.state === 'pending' && toMs(startsAt)],
+  ['end', ['endsAt', 'duration'], ({ endsAt }) => toMs(endsAt)],
+  ['comment', ['comment'], ({ comment }) => comment],
+];
+/** `id` and `silence` are of the one that is changed. `sent` is what the last Save has sent. */
 let draft = EMPTY;
 /** The part of `draft` that the user has changed. */
 let edits;
@@ -148,6 +155,7 @@ function form(feed, expected) {
         ${fieldHints(feed)}
       </fieldset>
       ${data?.unmuted && onlyLocalRoutes(data.unmuted, filter)}
+      ${data?.handover && caution(draft.silence?.note ? `Current state: ${draft.silence.note}.` : data.handover)}
       ${isUpstream ? data && continueInAlertmanager(elsewhere, filter) : details(data?.alerts, expected, isWaiting)}
     </form>
   `;
@@ -175,7 +183,7 @@ function details(alerts, expected, isWaiting) {
         .value=${draft.comment} @input=${type} />
     </label>
     <div class="choices" role="group" aria-label="Suggested comments">${COMMENTS.map(commentChoice)}</div>
-    ${authorField(draft.silence?.createdBy)}
+    ${authorField()}
     <div class="buttons">
       ${alerts > expected && caution(`You selected ${plural(expected, 'alert')}. These matchers also match ${alerts - expected} more.`)}
       <button class="main" ?disabled=${reason || isWaiting}>${draft.id ? 'Save' : create}</button>
@@ -239,9 +247,24 @@ function save(event, feed) {
     openLink(start ? '#/silences' : (origin ?? (before ? '#/silences' : '#/alerts')));
     if (before) return `Silence updated. ${limit}`;
     if (start) return `Silence scheduled for ${length} from ${start}. ${limit}`;
-    return `${plural((await countsOf(after.matchers)).silenced, 'alert')} silenced for ${length}. ${limit}`;
+    return `${plural(sum(Object.values(await countsOf(after.matchers))), 'alert')} silenced for ${length}. ${limit}`;
   };
-  write('form', feed, async () => (before && (await conflict(before, after))) || { changes: [{ before, after }], done });
+  const saving = draft;
+  const prepare = async () => {
+    const saved = saving.sent && (await findSaved(saving.sent));
+    const problem = !saved && before && (await conflict(before, after));
+    if (problem) return problem;
+    saving.sent = after;
+    return { changes: [{ before: saved || before, after: saved && !start ? { ...after, startsAt: saved.startsAt } : after }], done };
+  };
+  // Undo would only go back to the earlier attempt.
+  write('form', feed, prepare, !saving.sent);
+}
+
+/** The silence that an earlier Save has left, if only its response was lost. Its end is exact to the millisecond. */
+async function findSaved(sent) {
+  const filters = fromApi(sent.matchers).map(matcher => ['filter', printMatcher(matcher)]);
+  return (await send('GET', `api/v2/silences?${new URLSearchParams(filters)}`)).find(one => !hasChanged(sent, one));
 }
 
 /** If someone else has changed the silence, this brings the form up to date and says so. */
@@ -252,9 +275,17 @@ async function conflict(before, after) {
     return 'This silence expired while you were editing it. You can create a new one.';
   }
   if (!hasChanged(before, current)) return;
+
+  // Where both have changed a field, the user must see the other's value before overwriting it.
+  const clashes = FIELDS.filter(([, keys, valueOf]) => keys.some(key => key in edits) && valueOf(before) !== valueOf(current));
+  for (const key of clashes.flatMap(([, keys]) => keys)) {
+    delete edits[key];
+    draft[key] = EMPTY[key];
+  }
   adopt(current);
   askAgain();
-  return 'Not saved: someone else has changed this silence. The form now has both changes. Check it, and save again.';
+  const shown = clashes.length ? `shows their ${clashes.map(([name]) => name).join(' and ')} in place of yours` : 'has both changes';
+  return `Not saved: someone else has changed this silence. The form now ${shown}. Check it, and save again.`;
 }
 
 /** The form for a new silence like this one. */

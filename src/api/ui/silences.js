@@ -94,6 +94,7 @@ function silenceRow(silence, feed) {
         <p class="labels">${matchers.map(label)}</p>
         <p><bdi>${linkify(silence.comment)}</bdi><span class="faint">${byAuthor(silence.createdBy)}</span></p>
         ${silence.warning && html`<p class="caution danger">${icon('warning')}${silence.warning}</p>`}
+        ${silence.note && caution(silence.note)}
         ${expiresSoon && soonWarning(alerts, effects.outlasted[silence.id] ?? 0)}
       </div>
       <p>${isAcknowledgement(silence) ? html`<span class="faint">Acknowledgement</span>` : silenced(silence, alerts, filter)}</p>
@@ -119,9 +120,9 @@ function buttons(silence, { expireUpstream, editUpstream, alertmanagers }, feed)
   `;
 }
 
-function silenced({ status, warning }, alerts, filter) {
+function silenced({ status, warning, note }, alerts, filter) {
   if (!alerts) return status.state === 'active' && !warning && html`<span class="faint">No matching alerts</span>`;
-  return html`<a href="#/alerts?state=silenced&filter=${filter}">${plural(alerts, 'alert')} silenced</a>`;
+  return html`<a href="#/alerts?state=${note ? 'firing,silenced' : 'silenced'}&filter=${filter}">${plural(alerts, 'alert')} silenced</a>`;
 }
 
 function soonWarning(alerts, outlasted) {

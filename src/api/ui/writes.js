@@ -50,21 +50,36 @@ export async function write(subject, feed, prepare, canUndo = true) {
  * @param {Change[]} inverse Receives the opposite of each change that succeeds.
  */
 async function carryOut({ changes, done }, inverse) {
-  const results = await Promise.allSettled(changes.map(async change => inverse.push(await apply(change))));
-  for (const result of results) if (result.status === 'rejected') throw result.reason;
-  return Promise.resolve(done()).catch(() => 'Saved.');
+  const results = await Promise.allSettled(changes.map(change => apply(change, inverse)));
+  const warnings = results.map(result => {
+    if (result.status === 'rejected') throw result.reason;
+    return result.value;
+  });
+  const text = await Promise.resolve(done()).catch(() => 'Saved.');
+  return `${text} ${warnings.find(Boolean) ?? ''}`;
 }
 
-/** @param {Change} change */
-async function apply({ before, after }) {
+/**
+ * @param {Change} change
+ * @param {Change[]} inverse
+ * @returns {Promise<string | undefined>} The server's warning.
+ */
+async function apply({ before, after }, inverse) {
   const current = before && (await currentSilence(before.id));
-  if (before && hasChanged(before, current)) throw new Error('the silence has changed or expired meanwhile.');
+  if (before && hasChanged(before, current)) {
+    // An earlier attempt may have succeeded without a response.
+    if (after ? !hasChanged(after, current) : current.status.state === 'expired') return;
+    throw new Error('the silence has changed or expired meanwhile.');
+  }
   if (!after) {
     await send('DELETE', `api/v2/silence/${current.id}`);
-    return { after: current };
+    inverse.push({ after: current });
+    return;
   }
-  const { silenceID } = await send('POST', 'api/v2/silences', { ...after, id: current?.id });
-  return { before: { ...after, id: silenceID }, after: current };
+  // With its old ID, a local silence stays local when Undo restores it.
+  const { silenceID, warning } = await send('POST', 'api/v2/silences', { ...after, id: (current ?? after).id });
+  inverse.push({ before: { ...after, id: silenceID }, after: current });
+  return warning;
 }
 
 /**
@@ -75,11 +90,11 @@ async function apply({ before, after }) {
 async function exact({ before, after }) {
   if (!after || !isAcknowledgement(after)) return { before, after };
   const { toAcknowledge } = await send('GET', acknowledgementsUrl({ acknowledgement: after.id, state: ANY_STATE }));
-  return toAcknowledge.matcherSets.map((/** @type {unknown} */ matchers) => ({ after: { ...after, matchers } }));
+  return toAcknowledge.matcherSets.map((/** @type {unknown} */ matchers) => ({ after: { ...after, id: undefined, matchers } }));
 }
 
 /**
- * The silence with this ID, or the Alertmanager's copy that has taken over.
+ * The silence as it is now. A handover or an edit may have given it another ID.
  * @param {string} id
  * @returns {Promise<any>}
  */
