@@ -39,6 +39,10 @@ pub(in crate::engine) struct Firings {
     #[cfg(test)]
     #[serde(skip)]
     pub(in crate::engine) plays_alertmanager: bool,
+    /// It also sends a flush unchanged after the wait for peers.
+    #[cfg(test)]
+    #[serde(skip)]
+    pub(in crate::engine) keeps_batch: bool,
 }
 
 fn in_group(group_key: &str, hash: u64) -> u64 {

@@ -135,6 +135,10 @@ fn decide(flush: &mut Flush, kept: &[u64], context: &mut FlushContext<'_>) {
         context.silences.compare_acknowledgements(alert.id, &alert.alert.labels, context.now);
     }
     deduplicate(flush, context);
+    #[cfg(test)]
+    if context.firings.keeps_batch {
+        return;
+    }
     if context.now > flush.batch.at && flush.runs.iter().any(|run| !run.is_done()) {
         refresh_batch(&mut flush.batch, kept, context);
         if flush.batch.at == context.now {

@@ -94,11 +94,16 @@ pub(crate) struct Alertmanager {
     pub(super) rejoins_at: Option<u64>,
     /// How far tocsin's clock is behind the world's time.
     pub(super) clock_offset: Duration,
+    /// When that clock was set back, and by how much.
+    pub(super) clock_steps: Vec<(Timestamp, Duration)>,
     /// That offset at its startup. The start time that it reports never changes.
     startup_offset: Duration,
     /// Whether an old alert's group is flushed before the next alert of the request arrives. In a
     /// real Alertmanager, that is a race.
     pub(crate) flushes_at_once: bool,
+    /// Whether it sends the states of its flush after the wait for peers, as a real one does.
+    /// Otherwise it sends those of its turn.
+    pub(crate) keeps_batch: bool,
     pub(crate) broken: BTreeSet<Link>,
     /// For each sidecar, what else is wrong with its forwarder's link.
     pub(crate) conditions: [Option<Condition>; 2],
@@ -149,8 +154,10 @@ impl Alertmanager {
             is_discovered: true,
             rejoins_at: None,
             clock_offset: Duration::ZERO,
+            clock_steps: Vec::new(),
             startup_offset: Duration::ZERO,
             flushes_at_once: false,
+            keeps_batch: false,
             broken: BTreeSet::new(),
             conditions: [None; 2],
             has_served_api: [false; 2],
@@ -175,7 +182,7 @@ impl Alertmanager {
     fn forget_firings(&mut self) {
         let firings = &mut self.sim.engine.delivery.firings;
         *firings = Firings::default();
-        firings.plays_alertmanager = true;
+        (firings.plays_alertmanager, firings.keeps_batch) = (true, self.keeps_batch);
     }
 
     pub(crate) fn advance_to(&mut self, now: Timestamp) {
@@ -209,6 +216,12 @@ impl Alertmanager {
     /// A time as its API reports it.
     pub(super) fn reported(&self, at: Timestamp) -> Timestamp {
         self.skew.reading(at) - self.clock_offset
+    }
+
+    /// The `endsAt` that its API reports. One that a sender has chosen stays as it was sent.
+    pub(super) fn reported_end(&self, alert: &Alert) -> Timestamp {
+        let later = self.clock_steps.iter().filter(|it| !alert.timeout && alert.updated_at < it.0);
+        self.reported(alert.ends_at) + later.map(|it| it.1).sum::<Duration>()
     }
 
     pub(crate) fn receive(&mut self, alerts: Vec<Alert>, now: Timestamp) {

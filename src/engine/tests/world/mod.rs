@@ -188,8 +188,12 @@ impl World {
     /// Corrects the clock of tocsin and its senders, which was ahead. The world's own time runs on,
     /// and is converted wherever tocsin exchanges a time with another program.
     pub(super) fn set_clock_back(&mut self, by: Duration) {
+        let now = self.now();
         self.sidecars().for_each(|it| it.correct_clock(by));
-        self.alertmanagers.iter_mut().for_each(|it| it.clock_offset += by);
+        for alertmanager in &mut self.alertmanagers {
+            alertmanager.clock_offset += by;
+            alertmanager.clock_steps.push((now, by));
+        }
         self.read_at = self.read_at - by;
     }
 

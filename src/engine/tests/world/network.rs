@@ -284,13 +284,11 @@ fn list_firing(alertmanager: &mut Alertmanager, now: Timestamp) -> HashMap<Label
     let firing =
         alertmanager.sim.engine.alerts().iter().filter(|it| it.fires(Audience::Routes, now));
     let firing = firing.filter(|it| !it.alert.is_marked_late());
-    let alerts =
-        firing.map(|it| with_times(Alert::clone(&it.alert), |at| alertmanager.reported(at)));
     let listed = |it: &Alert| Listed {
-        starts_at: it.starts_at,
-        ends_at: it.ends_at,
-        updated_at: it.updated_at,
+        starts_at: alertmanager.reported(it.starts_at),
+        ends_at: alertmanager.reported_end(it),
+        updated_at: alertmanager.reported(it.updated_at),
         generator_url: (*it.generator_url).into(),
     };
-    alerts.map(|it| (it.labels.clone(), listed(&it))).collect()
+    firing.map(|it| (it.alert.labels.clone(), listed(&it.alert))).collect()
 }

@@ -166,7 +166,8 @@ impl Setup {
         world.rejoins_after = self.rejoins_after;
         for index in 0..world.alertmanagers.len() {
             let replica = &mut world.alertmanagers[index];
-            (replica.flushes_at_once, replica.has_metrics) = (true, true);
+            (replica.flushes_at_once, replica.keeps_batch) = (true, true);
+            replica.has_metrics = true;
             (replica.is_clustered, replica.skew) = (self.is_clustered, self.skew);
             if !self.is_clustered {
                 world.leave_cluster(index);
