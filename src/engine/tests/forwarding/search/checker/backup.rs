@@ -55,7 +55,10 @@ impl Story<'_> {
 
     fn is_needed(&self, opening: Notice) -> bool {
         let (at, firing) = (opening.flushed_at, self.firing_before(opening.flushed_at + 1));
-        let is_muted = self.source.role != Role::Plain && self.cannot_page(firing);
+        // A removed rule's alert fires until it times out, however short its firing was.
+        let is_muted = self.source.role != Role::Plain
+            && self.cannot_page(firing)
+            && self.reference.page_in(&(firing.start..at)).is_none();
         // An event without `endsAt` fires until someone has it.
         let has_ended = firing.end < at && matches!(self.source.kind, Kind::Job);
         if is_muted || has_ended {

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use super::Harm;
 use super::story::{Notice, Receiver, Story};
-use crate::engine::tests::forwarding::search::script::{Kind, Role};
-use crate::engine::tests::forwarding::search::setup::Own;
+use crate::engine::tests::forwarding::search::script::{Kind, Role, Source};
+use crate::engine::tests::forwarding::search::setup::{Own, Recipe};
 use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Part, STEP};
 
 /// How long `PagesMissed` may take to name one more alert.
@@ -123,7 +123,14 @@ impl Story<'_> {
                 || it.disturbance == Disturbance::ChangedEntry
                 || it.disturbance == Disturbance::ChangedPassword
         };
+        // Only the first tocsin of a pair gets the events.
+        let is_event = |it: &Source| it.role == Role::Inhibitor && !it.is_rule();
+        let hides_inhibitor = self.script.setup.recipe == Recipe::Pair
+            && self.source.role == Role::Target
+            && self.source.is_rule()
+            && self.script.sources.iter().any(is_event);
         self.observed.tocsin.sent_late.contains(&self.source.name)
+            && !hides_inhibitor
             && !self.script.episodes.iter().any(may_mislead)
     }
 

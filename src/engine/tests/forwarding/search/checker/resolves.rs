@@ -26,9 +26,19 @@ impl Story<'_> {
         notices.closings().filter_map(|closing| {
             let firing = self.firing_before(closing.flushed_at);
             // Alertmanager's clock may be ahead.
-            (firing.start < closing.flushed_at && closing.flushed_at + 1 < firing.end)
+            let is_early = firing.start < closing.flushed_at && closing.flushed_at + 1 < firing.end;
+            (is_early && !self.is_unreported(firing, closing.flushed_at))
                 .then_some((closing, firing))
         })
+    }
+
+    /// Returns true if the only rule engine has been down since before the firing, until `at`. A
+    /// resolve then belongs to the previous firing.
+    fn is_unreported(&self, firing: &Range<u64>, at: u64) -> bool {
+        let mut restarts = self.script.periods_of(Disturbance::RuleEngineRestart);
+        let Kind::Rule { hold } = self.source.kind else { return false };
+        self.script.setup.recipe != Recipe::Pair
+            && restarts.any(|it| it.contains(&firing.start) && at <= it.end + hold)
     }
 
     /// Returns true if direct pushes close it early too, or have not opened it.
