@@ -179,6 +179,10 @@ impl Engine {
     pub(in crate::engine::backup) fn track_facts(&mut self, now: Timestamp, changes: &FactChanges) {
         for (read, keys) in &changes.changed {
             for &key in keys {
+                // A replay may lack the review that had found the timeout before this read.
+                if read.phase != FiringPhase::Firing {
+                    self.end_if_timed_out(now, key.alert());
+                }
                 let Some(old) = self.open(key) else { continue };
                 let facts = self.merge_read(now, key.alert(), &old, read);
                 self.set_facts(now, key, facts);
@@ -236,8 +240,7 @@ impl Engine {
                     self.backup_while_firing(now, id, &old.facts)
                 }
                 None => {
-                    let ended_at = self.delivery.grace.end_of(stored);
-                    self.end_firing(now, id, ended_at, stored.alert.updated_at);
+                    self.end_if_timed_out(now, id);
                     continue;
                 }
             };
@@ -245,6 +248,13 @@ impl Engine {
             if backup != old.facts.backup {
                 self.set_facts(now, key, FiringFacts { backup, ..FiringFacts::clone(&old.facts) });
             }
+        }
+    }
+
+    fn end_if_timed_out(&mut self, now: Timestamp, id: AlertId) {
+        let grace = self.delivery.grace;
+        if let Some(stored) = self.alerts.get_by_id(id).filter(|it| !grace.is_firing(*it, now)) {
+            self.end_firing(now, id, grace.end_of(stored), stored.alert.updated_at);
         }
     }
 
