@@ -68,6 +68,15 @@ pub(super) enum Step {
     Post(Vec<AlertId>),
 }
 
+/// Where the alerts of a request come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Source {
+    Queue,
+    Suspects,
+    /// All suspects, which the bisector keeps.
+    Renewal,
+}
+
 #[derive(Debug)]
 pub(super) struct Alertmanager {
     pub(super) destination: Destination,
@@ -91,12 +100,14 @@ pub(super) struct Alertmanager {
     /// When the oldest failed batch that `bisector` still holds was queued. Its alerts are called
     /// suspects.
     suspects_since: Option<Timestamp>,
-    /// Whether the last request came from `bisector` rather than from the queue.
-    carries_suspects: bool,
+    /// That of the last batch.
+    source: Source,
     /// When the last request began.
     requested_at: Option<Instant>,
     /// When it last accepted a request.
     accepted_at: Option<Instant>,
+    /// And one with alerts.
+    pub(super) delivered_at: Option<Instant>,
     /// Whether the last request was a probe.
     was_probed: bool,
     /// Set if the target identified itself as a tocsin.
@@ -126,9 +137,10 @@ impl Alertmanager {
             was_batch_held: false,
             bisector: Bisector::default(),
             suspects_since: None,
-            carries_suspects: false,
+            source: Source::Queue,
             requested_at: None,
             accepted_at: None,
+            delivered_at: None,
             was_probed: false,
             tocsin: None,
         }
@@ -141,6 +153,7 @@ impl Alertmanager {
             destination: self.destination.clone(),
             healthy_since: self.health.healthy_since,
             is_away: self.recovery == Recovery::Away,
+            lacks_status: self.observed.lacks_status(),
             is_unidentified: self.observed.holds_resolves(),
             is_tocsin: self.tocsin.is_some(),
             serving_since: self.restart.serving_since.unwrap_or(Timestamp::ZERO),
@@ -199,7 +212,7 @@ impl Alertmanager {
     /// Returns true if `step` posts a part of a batch, and empty lists are known to be accepted.
     pub(super) fn defers_verification(&self, step: &Step) -> bool {
         let Step::Post(ids) = step else { return false };
-        self.carries_suspects && !self.bisector.is_isolated(ids) && !self.is_failing()
+        self.source != Source::Queue && !self.bisector.is_isolated(ids) && !self.is_failing()
     }
 
     /// When the next timer expires: backoff, suspect retry, hold check, repeat or probe.
@@ -294,7 +307,7 @@ impl Alertmanager {
         let is_in_doubt = if self.unanswered.is_timing_out() {
             self.queue.front() == Some(Urgency::Retry)
         } else {
-            self.is_failing() || self.carries_suspects
+            self.is_failing() || self.source != Source::Queue
         };
         let probe_goes_first = is_probe_due && is_in_doubt && !self.was_probed;
         if !probe_goes_first && let Some(batch) = self.next_batch(max, now) {
@@ -326,18 +339,22 @@ impl Alertmanager {
     /// Suspects alternate with the other alerts and never share a request with them, so a bad alert
     /// cannot hold up the rest.
     fn next_batch(&mut self, max: usize, now: Instant) -> Option<Vec<AlertId>> {
-        if !self.carries_suspects
+        if let Some(suspects) = self.bisector.renewal(now) {
+            self.source = Source::Renewal;
+            return Some(suspects);
+        }
+        if self.source == Source::Queue
             && let Some(suspects) = self.bisector.next(now)
         {
-            self.carries_suspects = true;
+            self.source = Source::Suspects;
             return Some(suspects);
         }
         if let Some(others) = self.next_others(max, now) {
-            self.carries_suspects = false;
+            self.source = Source::Queue;
             return Some(others);
         }
 
-        self.carries_suspects = true;
+        self.source = Source::Suspects;
         self.bisector.next(now)
     }
 
@@ -346,8 +363,8 @@ impl Alertmanager {
         // An old alert flushes its group at once, so those in a later request would miss that page.
         let is_refill = std::mem::take(&mut self.is_refilling);
         // Each request then takes a whole timeout, so small ones would let the resends fall behind.
-        let max =
-            if is_refill || self.unanswered.is_timing_out() { self.queue.capacity() } else { max };
+        let is_timing_out = self.unanswered.is_timing_out() || self.bisector.is_renewing();
+        let max = if is_refill || is_timing_out { self.queue.capacity() } else { max };
         std::iter::repeat_with(|| self.queue.next_batch(max))
             .take_while(|batch| !batch.is_empty())
             .map(|batch| self.bisector.filter_out(batch, now))
@@ -356,10 +373,10 @@ impl Alertmanager {
 
     /// Requeues alerts that were not sent, or whose request failed for an unrelated reason.
     pub(super) fn put_back(&mut self, ids: Vec<AlertId>, now: Timestamp, instant: Instant) {
-        if self.carries_suspects {
-            self.bisector.put_back(ids, instant);
-        } else {
-            self.queue.put_back(&ids, now);
+        match self.source {
+            Source::Queue => self.queue.put_back(&ids, now),
+            Source::Suspects => self.bisector.put_back(ids, instant),
+            Source::Renewal => {}
         }
     }
 

@@ -11,6 +11,10 @@
 //! if other alerts were accepted meanwhile. If an Alertmanager fails an empty request too, or accepts
 //! an alert that failed alone before, its failures do not count for [`DISTRUST_PERIOD`]. A rejected
 //! alert is retried, alone, each time the rule engine resends it.
+//!
+//! A slow Alertmanager may accept an empty list in time, and apply every other request after its
+//! timeout. Each part then takes a whole timeout, and the alerts would expire there before their turn.
+//! So while no batch is accepted, a regular *renewal* carries all suspects. Its failure blames none.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::time::Duration;
@@ -34,6 +38,9 @@ const DISTRUST_PERIOD: Duration = Duration::from_mins(5);
 const THROTTLE_AFTER: u32 = 1024;
 const THROTTLE_INTERVAL: Duration = Duration::from_millis(200);
 
+/// A rule's alert is valid for at least 4m, and is resent after about one.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(45);
+
 /// At this many isolated alerts, the rejected ones are forgotten. If resent, they are bisected
 /// again.
 const MAX_ISOLATED: usize = 10_000;
@@ -48,6 +55,16 @@ pub(super) struct Bisector {
     /// Failures since a batch was last accepted.
     failures: u32,
     throttled_until: Option<Instant>,
+    timeouts: Timeouts,
+}
+
+/// Whether a batch has timed out since one was last accepted.
+#[derive(Debug, Clone, Copy, Default)]
+enum Timeouts {
+    #[default]
+    None,
+    Since(Instant),
+    RenewedAt(Instant),
 }
 
 /// An alert that failed in a request of its own.
@@ -108,6 +125,27 @@ impl Bisector {
         })
     }
 
+    /// All suspects, if their renewal is due. They also stay in their parts.
+    pub(super) fn renewal(&mut self, now: Instant) -> Option<Vec<AlertId>> {
+        let (Timeouts::Since(at) | Timeouts::RenewedAt(at)) = self.timeouts else { return None };
+        if now < at + RENEWAL_INTERVAL || self.waiting().nth(1).is_none() {
+            return None;
+        }
+        self.timeouts = Timeouts::RenewedAt(now);
+        Some(self.waiting().collect())
+    }
+
+    pub(super) fn is_renewing(&self) -> bool {
+        matches!(self.timeouts, Timeouts::RenewedAt(_))
+    }
+
+    /// A batch has timed out, although an empty list has not.
+    pub(super) fn record_timeout(&mut self, now: Instant) {
+        if let Timeouts::None = self.timeouts {
+            self.timeouts = Timeouts::Since(now);
+        }
+    }
+
     /// When the throttle ends or the next isolated alert is due.
     pub(super) fn next_due(&self) -> Option<Instant> {
         self.throttled_until
@@ -118,7 +156,7 @@ impl Bisector {
     pub(super) fn record_success(&mut self, ids: &[AlertId], now: Instant) {
         self.accepted_batches += 1;
         self.failures = 0;
-        self.throttled_until = None;
+        (self.throttled_until, self.timeouts) = (None, Timeouts::None);
         if self.forget(ids) {
             self.distrust(now);
         }
@@ -153,7 +191,7 @@ impl Bisector {
 
     fn split(&mut self, mut ids: Vec<AlertId>) {
         let second = ids.split_off(ids.len().div_ceil(2));
-        self.parts.extend([ids, second]);
+        self.parts.extend([ids, second].into_iter().filter(|part| !part.is_empty()));
     }
 
     fn isolate(&mut self, id: AlertId) -> &mut Isolated {

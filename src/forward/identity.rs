@@ -12,7 +12,8 @@
 //! | `Unidentified` | It responds to a push | `Responding` | Held for [`MAX_HOLD`] |
 //! | any | A status request gets a response | `Identified` | Sent, or held for the refill |
 //!
-//! The hold has a limit, because a proxy may let pushes through and never the status.
+//! The hold has a limit, because a proxy may let pushes through and never the status. The store then
+//! resends what a restart would have lost.
 //!
 //! An address can also move to a replica that has run all along. That is a *failover*, and the replica
 //! needs a refill like a restarted one, even if its start time is the earlier one.

@@ -151,6 +151,12 @@ impl Observed {
     }
 
     /// Returns true while an Alertmanager's status is missing, so that it may have restarted.
+    pub(super) fn lacks_status(&self) -> bool {
+        let state = self.state();
+        state.expects_api && (state.lacks_api || !state.identity.is_identified())
+    }
+
+    /// Returns true while its resolves wait for that status.
     pub(super) fn holds_resolves(&self) -> bool {
         self.state().holds_resolves()
     }

@@ -90,7 +90,9 @@ pub struct Contact {
     pub healthy_since: Timestamp,
     /// Whether it has accepted no POST since its discovery or its last failure.
     pub is_away: bool,
-    /// Whether its status is missing.
+    /// Whether it has served a status, and its last one is missing.
+    pub lacks_status: bool,
+    /// Whether its resolves still wait for that status.
     pub is_unidentified: bool,
     pub is_tocsin: bool,
     /// Since when other senders can reach its process.
@@ -110,6 +112,7 @@ impl Contact {
             destination: destination.clone(),
             healthy_since,
             is_away: false,
+            lacks_status: false,
             is_unidentified: false,
             is_tocsin: false,
             serving_since: Timestamp::ZERO,

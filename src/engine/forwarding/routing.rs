@@ -97,7 +97,9 @@ impl Routing {
     }
 
     pub(in crate::engine) fn is_inhibitor(&self, labels: &LabelSet) -> bool {
-        !self.inhibit_keys(labels, Side::Source).is_empty()
+        let rules = self.plan.as_ref().map_or(&[][..], |plan| &plan.inhibit_rules);
+        let sent = rules.first().and_then(|_| self.sent(labels));
+        sent.is_some_and(|it| rules.iter().any(|rule| matches_all(&rule.source_matchers, &it)))
     }
 
     /// Returns true if each route that notifies the alert groups it by `alertname`.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Alertmanager, Batch};
+use super::{Alertmanager, Batch, Source};
 use crate::forward::post::{ForwardError, PostVerdict};
 use crate::forward::recovery::Recovery;
 use crate::forward::restart::Traffic;
-use crate::forward::unanswered;
+use crate::forward::unanswered::{self, Effect};
 use crate::model::{AlertId, Sequence, Timestamp};
 
 /// After this many consecutive failures, including those of empty requests, bisecting stops and the
@@ -34,15 +34,14 @@ impl Alertmanager {
     /// rejected permanently, if any.
     pub(in crate::forward) fn handle_verdict(
         &mut self,
-        batch: Batch,
+        mut batch: Batch,
         verdict: PostVerdict,
         jitter: f64,
         now: Timestamp,
         instant: Instant,
     ) -> Option<RejectedAlert> {
-        let has_suspects = self.carries_suspects || self.bisector.waiting().next().is_some();
-        if verdict != PostVerdict::Delivered && !has_suspects {
-            self.suspects_since = self.queue.taken_since();
+        if !matches!(verdict, PostVerdict::Delivered | PostVerdict::Looped) {
+            self.note_failure(&mut batch, &verdict, instant);
         }
 
         let is_timeout = verdict.is_timeout();
@@ -107,6 +106,21 @@ impl Alertmanager {
         }
     }
 
+    /// Prepares the bisector for a failed batch.
+    fn note_failure(&mut self, batch: &mut Batch, verdict: &PostVerdict, instant: Instant) {
+        match self.source {
+            Source::Queue if self.bisector.waiting().next().is_none() => {
+                self.suspects_since = self.queue.taken_since();
+            }
+            Source::Queue | Source::Suspects => {}
+            Source::Renewal => batch.ids.clear(),
+        }
+        if matches!(verdict, PostVerdict::Rejected { error, .. } if error.effect == Effect::TimedOut)
+        {
+            self.bisector.record_timeout(instant);
+        }
+    }
+
     /// Goes on with the next alerts after a timeout, without bisecting. `unanswered.rs` says
     /// why.
     fn move_on(
@@ -155,6 +169,7 @@ impl Alertmanager {
 
         // An accepted probe does not show that alerts get through.
         if !ids.is_empty() {
+            self.delivered_at = Some(instant);
             self.health.mark_unblocked();
             self.bisector.record_success(ids, instant);
         }

@@ -21,6 +21,9 @@ const EMPTY_POST_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a rejected alert is retried after an accepted empty list. A load balancer that
 /// alternates between a broken and a working proxy sends the first retry to the broken one.
 const REJECTION_RETRIES: usize = 2;
+/// How long a late event follows an alert that has overtaken it. By default, `resolve_timeout` equals
+/// `group_interval`, so the event then just outlasts the flush that follows the one it has missed.
+const LATE_EVENT_DELAY: Duration = Duration::from_millis(300);
 
 /// The body of a request.
 struct Payload {
@@ -77,6 +80,9 @@ impl Manager {
 
         let (states, later) = first_request(states);
         let path = self.path_of(&states);
+        if let Some(at) = to.delivered_at.filter(|_| states.iter().any(goes_first)) {
+            tokio::time::sleep_until(at + LATE_EVENT_DELAY).await;
+        }
 
         let sent = self.post_alerts(to, &states, &path).await;
         let is_unverified = sent.is_rejected() && to.defers_verification;
@@ -293,11 +299,14 @@ impl Manager {
     }
 }
 
+/// An old alert flushes its group at once. A late event without `endsAt` that came just after it would
+/// time out before the next flush.
+fn goes_first(state: &Accepted) -> bool {
+    state.timing == Timing::LateEvent && state.alert.timeout
+}
+
 /// Splits off the alerts that cannot share the first request.
 pub(super) fn first_request(states: Vec<Accepted>) -> (Vec<Accepted>, Vec<AlertId>) {
-    // An old alert flushes its group at once. A late event that came just after it would time out
-    // before the next flush.
-    let goes_first = |state: &Accepted| state.timing == Timing::LateEvent && state.alert.timeout;
     let Some(leader) = states.iter().find(|state| goes_first(state)).or_else(|| states.first())
     else {
         return (states, Vec::new());

@@ -61,6 +61,8 @@ pub(super) struct Recipient {
     pub(super) serving_since: Option<Timestamp>,
     pub(super) observed: Observed,
     pub(super) unanswered: Unanswered,
+    /// When it last accepted alerts.
+    pub(super) delivered_at: Option<Instant>,
     /// Whether the last request failed.
     pub(super) is_failing: bool,
     pub(super) gate_reason: Option<GateReason>,
@@ -83,6 +85,7 @@ impl Recipient {
             serving_since: alertmanager.restart.serving_since,
             observed: alertmanager.observed.clone(),
             unanswered: alertmanager.unanswered.clone(),
+            delivered_at: alertmanager.delivered_at,
             is_failing: alertmanager.is_failing(),
             gate_reason: alertmanager.gate_reason(),
             defers_verification: alertmanager.defers_verification(step),

@@ -243,7 +243,7 @@ async fn restarting_tocsin_causes_no_alertmanager_notification() {
     }
     let addresses: Vec<_> = alertmanagers.iter().map(Alertmanager::address).collect();
     let mut tocsin = TocsinBuilder::forwarding_to(&addresses).start().await;
-    // An alert without `endsAt` is not sent to an Alertmanager that is discovered later.
+    // An alert without `endsAt` gets one at an Alertmanager that is discovered later.
     let discovered = "prometheus_notifications_alertmanagers_discovered";
     tocsin.wait_for_metric(discovered, 2.0).await;
     let later = Some("2100-01-01T00:00:00Z");

@@ -3,6 +3,9 @@
 //! A firing is *on time* if it is accepted within 10s, with no failed request in between, by a process
 //! that dispatches. A late alert keeps its group alive for two holds, during which a new firing waits
 //! for `group_interval` instead of `group_wait`. So that one is not on time either.
+//!
+//! A late firing is not sent over another sender's. But that one may be just as stale, as when a frozen
+//! Alertmanager has applied the old pushes of both tocsins of a pair. So the hold runs all the same.
 
 use std::time::Duration;
 
@@ -12,6 +15,7 @@ use super::state::{Exposure, Hold, LateStep, Unseen};
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::progress::Progress;
 use crate::engine::forwarding::ledger::state::DestinationState;
+use crate::engine::forwarding::routing::MAX_HOLD;
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Change, ChangeOutcome, Destination, ForwardOutcome, Timestamp};
@@ -158,9 +162,15 @@ impl Ledger {
             // The alert may have changed during the request.
             let was_resolve = (*sequence >= stored.changed) == (stored.phase == Change::Resolved)
                 && *change != Some(Change::Firing);
+            let is_listed = *outcome == ChangeOutcome::Superseded;
             match (outcome.is_delivered(), was_resolve, unseen.exposure) {
                 (_, true, _) if stored.phase == Change::Firing => {}
                 (true, true, Exposure::OnTime { .. }) => finished.push(*id),
+                (false, false, Exposure::Owed(hold)) if is_listed => {
+                    let until = state.flushed_by(now, hold.length());
+                    exposed.push((*id, Exposure::Holding { until, hold }));
+                }
+                (false, false, Exposure::Holding { until, .. }) if is_listed && now < until => {}
                 (false, ..) | (true, true, _) => given_up.push(*id),
                 // A tocsin whose Alertmanagers are down tracks the firing itself.
                 (true, false, _) if !notifies => finished.push(*id),
@@ -202,11 +212,28 @@ impl Ledger {
         unseen: &Unseen,
         stored: &StoredAlert,
     ) -> Option<Exposure> {
-        let hold = self.routing(state.destination.set).timers(&stored.alert.labels)?.hold;
+        let (routing, labels) = (self.routing(state.destination.set), &stored.alert.labels);
+        let hold = routing.timers(labels)?.hold;
         let length = if stored.is_open_ended() { hold.min(stored.validity()) } else { hold };
         let until = state.flushed_by(now, length);
-        let is_on_time = state.is_prompt(now, unseen.fired_at, hold) && state.dispatches_at <= now;
+        let is_held = |key| state.held_groups.get(&key).is_some_and(|at| now < *at + hold * 2);
+        let is_on_time = state.is_prompt(now, unseen.fired_at, hold)
+            && state.dispatches_at <= now
+            && !state.is_blind
+            && (state.held_groups.is_empty() || !routing.groups(labels).any(is_held));
         Some(if is_on_time { Exposure::OnTime { until } } else { Exposure::Delayed { until } })
+    }
+
+    /// A firing that the Alertmanager has is about to be kept beyond its end. That counts only after a
+    /// failure, or each such hold in a busy group would cause the next.
+    fn note_held(&mut self, now: Timestamp, index: usize, slot: AlertSlot, alerts: &Alerts) {
+        let state = &self.destinations[index];
+        let Some((unseen, stored)) = state.unseen.get(&slot).zip(alerts.at(slot)) else { return };
+        if matches!(unseen.exposure, Exposure::Delayed { .. }) && unseen.fired_at <= state.failed_at
+        {
+            let groups = self.routing(state.destination.set).groups(&stored.alert.labels);
+            self.destinations[index].held_groups.extend(groups.map(|key| (key, now)));
+        }
     }
 
     /// Gives up the firings that ended over `max_age` ago, and forgets what nothing needs of an ended one.
@@ -224,6 +251,7 @@ impl Ledger {
                 alerts.at(*slot).is_some_and(is_recent)
             });
             self.destinations[index].unseen = all;
+            self.destinations[index].held_groups.retain(|_, at| now < *at + MAX_HOLD * 2);
         }
 
         let ended = Vec::from_iter(self.ended.all().iter().map(|(id, it)| (*id, it.valid_until)));
@@ -258,11 +286,12 @@ impl Ledger {
             }
             LateStep::Set(at, exposed) => {
                 let Some(index) = self.index_of(at) else { return false };
-                let state = &mut self.destinations[index];
                 for (id, exposure) in exposed {
-                    if let Some(slot) = alerts.slot_of_id(*id) {
-                        state.expose(slot, *exposure);
+                    let Some(slot) = alerts.slot_of_id(*id) else { continue };
+                    if exposure.hold().is_some() {
+                        self.note_held(now, index, slot, alerts);
                     }
+                    self.destinations[index].expose(slot, *exposure);
                 }
                 !exposed.is_empty()
             }
@@ -302,6 +331,11 @@ impl Ledger {
 }
 
 impl DestinationState {
+    /// Until an outage has been reviewed, it may hide a restart or a freeze.
+    pub(super) fn works(&self) -> bool {
+        !self.is_failing && self.outage_since.is_none()
+    }
+
     pub(super) fn exposure(&self, slot: AlertSlot) -> Option<Exposure> {
         self.unseen.get(&slot).map(|it| it.exposure)
     }

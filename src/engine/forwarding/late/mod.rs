@@ -12,12 +12,14 @@
 //! | Is a firing that has ended still worth a page? | `review`, `inhibitions` |
 //! | What is sent for it, and when? | `sending` |
 //! | When is a resolve repeated, resent or invented? | `resolves` |
+//! | What if a restart would go unnoticed? | `blind` |
 //! | What is left of a firing after its resolve? | `ended` |
 
+mod blind;
 pub(crate) mod ended;
 mod firings;
 mod inhibitions;
-mod resolves;
+pub(super) mod resolves;
 mod review;
 pub(super) mod sending;
 pub(crate) mod state;

@@ -31,6 +31,7 @@ use crate::engine::backup::need::timeouts::Timeouts;
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::progress::Progress;
 use crate::engine::forwarding::ledger::state::DestinationState;
+use crate::engine::forwarding::routing::Routing;
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::model::{
@@ -39,11 +40,12 @@ use crate::model::{
 };
 
 /// Reviews come about every 30s, so this is every other one.
-const REPEAT_INTERVAL: Duration = Duration::from_secs(50);
+pub(super) const REPEAT_INTERVAL: Duration = Duration::from_secs(50);
 /// Each hold includes a repeat.
 const MIN_HOLD: Duration = Duration::from_secs(90);
 /// How far an Alertmanager's clock may be behind. It takes a resolve that ends in its future for a
-/// firing, and keeps the later end. No sender repeats an event's resolve, so that one is dated back.
+/// firing, and keeps the later end. No sender repeats an event's resolve, so that one is dated back, and
+/// so is a repeat.
 const MAX_CLOCK_LAG: Duration = Duration::from_mins(1);
 
 impl Ledger {
@@ -59,20 +61,19 @@ impl Ledger {
         let (state, routing) = (&self.destinations[index], self.routing(to.destination.set));
         let ended =
             alerts.slots().filter(|(slot, stored)| self.is_owed_end(now, state, *slot, stored));
-        let ended = Vec::from_iter(
-            ended.map(|(slot, stored)| (slot, stored, muting.until(routing, &stored.alert.labels))),
-        );
+        let ended = Vec::from_iter(ended.map(|(slot, stored)| {
+            let may_linger = !state.ends.contains_key(&slot) && may_linger(routing, stored);
+            (slot, stored, muting.until(routing, &stored.alert.labels), may_linger)
+        }));
         let until = state.flushed_by(now, routing.longest_hold());
-        // Until an outage has been reviewed, it may hide a restart.
-        let is_in_doubt = state.is_failing || state.outage_since.is_some();
-        let running_at = if is_in_doubt { Timestamp::ZERO } else { to.running_at.min(now) };
+        let running_at = if state.works() { to.running_at.min(now) } else { Timestamp::ZERO };
         let is_repeat_due = !to.is_away && now >= state.repeated_at + REPEAT_INTERVAL;
 
         let (state, mut lost, mut closed) = (&mut self.destinations[index], Vec::new(), Vec::new());
         if is_repeat_due {
             state.repeated_at = now;
         }
-        for (slot, stored, muted_until) in ended {
+        for (slot, stored, muted_until, may_linger) in ended {
             let (progress, exposure) = (state.progress(slot), state.ends.get(&slot).copied());
             match (muted_until, exposure) {
                 _ if stored.origin == Origin::Switch => closed.push(stored.id),
@@ -92,10 +93,13 @@ impl Ledger {
                     let wait = if stored.is_event() { Duration::ZERO } else { RESEND_TIME };
                     let until = until.max(now + wait + MIN_HOLD);
                     state.ends.insert(slot, Exposure::OnTime { until });
+                    if may_linger {
+                        state.progress_mut(slot).set_resolve_due(true);
+                    }
                 }
                 _ if progress.is_resolve_due() => {}
                 (_, Some(exposure)) if exposure.until() <= Some(running_at) => {
-                    closed.push(stored.id)
+                    closed.extend((!to.lacks_status).then_some(stored.id))
                 }
                 _ if is_repeat_due
                     && needs_repeat(now, stored)
@@ -168,7 +172,8 @@ impl Ledger {
             if let Some(exposure @ Exposure::OnTime { .. }) =
                 self.destinations[index].ends.get_mut(&slot)
             {
-                *exposure = Exposure::Delayed { until };
+                *exposure =
+                    Exposure::Delayed { until: exposure.until().map_or(until, |it| it.max(until)) };
             }
         }
         let at = || self.destinations[index].destination.clone();
@@ -247,10 +252,11 @@ impl Ledger {
     ) -> Accepted {
         let (mut alert, timing) =
             (Arc::clone(&stored.alert), Timing::Resolve(kind, self.firing_end(stored)));
-        if stored.phase == Change::Firing || stored.is_event() {
+        let is_last_word = stored.is_event() || kind == Resolve::Repeated;
+        if stored.phase == Change::Firing || is_last_word {
             let Alert { starts_at, ends_at, timeout, updated_at, .. } = Arc::make_mut(&mut alert);
             (*updated_at, *timeout) = ((*ends_at).max(*updated_at), false);
-            if stored.is_event() && !is_for_tocsin {
+            if is_last_word && !is_for_tocsin {
                 *ends_at = (*updated_at - MAX_CLOCK_LAG).min(*ends_at);
             }
             *starts_at = (*ends_at).min(*starts_at);
@@ -277,6 +283,15 @@ fn may_resolve(now: Timestamp, to: &Contact, stored: &StoredAlert, timeouts: &Ti
         || to.serving_since <= stored.alert.updated_at
         || to.serving_since + RESEND_TIME <= now;
     is_listed && !to.is_away && (stored.is_event() || timeouts.is_confirmed(stored.id))
+}
+
+/// Returns true if the resolve is repeated at once. If Alertmanager's clock is slightly behind, it ignores
+/// a rule's first resolve. An inhibitor would then mute its targets until the next, a minute later. A
+/// target that ends with it must not outlast it either.
+pub(in crate::engine::forwarding) fn may_linger(routing: &Routing, stored: &StoredAlert) -> bool {
+    stored.phase == Change::Resolved
+        && stored.origin == Origin::RuleEngine
+        && !routing.inhibit_sides(&stored.alert.labels).is_empty()
 }
 
 /// Returns true unless a rule engine still repeats the resolve.

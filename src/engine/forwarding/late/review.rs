@@ -45,6 +45,8 @@ impl Engine {
 
         // A replay fires the timers before it applies a record.
         self.poll(now);
+        let doubted = self.ledger.review_blind(now, index, to, &self.alerts);
+        self.record_late(now, Vec::from_iter(doubted));
         if is_known {
             let restarted = self.ledger.restart_holds(now, index, &self.alerts);
             self.record_late(now, Vec::from_iter(restarted));
@@ -79,14 +81,10 @@ impl Ledger {
         for (&slot, unseen) in &state.unseen {
             let Some(stored) = alerts.at(slot) else { continue };
             let hold = match self.judge(now, index, (slot, stored), &mut inhibitions) {
-                Verdict::TooShort => {
-                    given_up.push(stored.id);
-                    continue;
-                }
-                _ if !is_known => continue,
+                Verdict::Show(_) | Verdict::GiveUp if !is_known => continue,
                 Verdict::Show(hold) if unseen.exposure.hold() != Some(hold) => hold,
                 Verdict::Show(_) | Verdict::Wait => continue,
-                Verdict::GiveUp => {
+                Verdict::TooShort | Verdict::GiveUp => {
                     given_up.push(stored.id);
                     continue;
                 }
@@ -162,6 +160,9 @@ impl Ledger {
                 let shown_at = ended_at.max(state.late_at).max(state.failed_at);
                 let limit = state.flushed_by(shown_at, hold * MAX_CHAINED_HOLDS);
                 muting.add(routing, &stored.alert.labels, until.max(now).min(limit) + RESOLVE_TIME);
+            }
+            for (stored, timeout) in state.overstaying(now, alerts) {
+                muting.add(routing, &stored.alert.labels, timeout + RESOLVE_TIME);
             }
         }
 

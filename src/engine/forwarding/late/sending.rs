@@ -13,7 +13,10 @@ use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::gate::CHECK_INTERVAL;
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ends::Audience;
-use crate::model::{Accepted, Alert, Change, Contact, Destination, Lateness, Timestamp, Timing};
+use crate::model::{
+    Accepted, Alert, Change, Contact, Destination, GateReason, Lateness, RESEND_TIME, Timestamp,
+    Timing,
+};
 
 /// A late alert outlasts its hold, so that its resolve ends it at all replicas at once.
 const RESOLVE_MARGIN: Duration = Duration::from_mins(1);
@@ -76,8 +79,7 @@ impl Ledger {
     /// The firing's states at this Alertmanager, and at those of its entry that work.
     fn exposures(&self, index: usize, slot: AlertSlot) -> impl Iterator<Item = Exposure> {
         let own = &self.destinations[index].destination;
-        let working =
-            self.of_entry(own.set).filter(move |it| !it.is_failing || it.destination == *own);
+        let working = self.of_entry(own.set).filter(move |it| it.works() || it.destination == *own);
         working.filter_map(move |state| state.exposure(slot))
     }
 
@@ -96,7 +98,7 @@ impl Ledger {
         let unseen = *self.destinations[index].unseen.get(&slot)?;
         let end = self.end_of(now, slot, stored)?;
         let entry = self.of_entry(self.destinations[index].destination.set);
-        let mut working = entry.filter(|it| !it.is_failing && it.outage_since.is_none());
+        let mut working = entry.filter(|it| it.works());
         let is_on_time = working.any(|it| it.exposure(slot).is_some_and(Exposure::is_on_time));
         (!is_on_time).then_some((unseen, end))
     }
@@ -113,7 +115,7 @@ impl Ledger {
         let state = &self.destinations[index];
         let routing = self.routing(state.destination.set);
         if routing.plan.is_none() {
-            return state.is_prompt(now, firing.start, Duration::ZERO);
+            return !state.is_failing && state.is_prompt(now, firing.start, Duration::ZERO);
         }
         routing
             .timers(&stored.alert.labels)
@@ -158,13 +160,23 @@ impl Ledger {
 
         // A replica that gets the resolve later than another would open the incident again.
         let would_outlast = !is_shown
+            && stored.phase == Change::Resolved
             && state.gate.reasons(now).next().is_some()
             && self.exposures(index, slot).any(|it| it.until().is_some());
 
         // The first request after an outage has the alerts that really fire. Without the status, the
         // forwarder cannot check whether the alert fires again.
         let is_ready = !to.is_away && !to.is_unidentified;
-        Some(if is_due && is_ready && !would_outlast { Late::Due(ends_at) } else { Late::Waits })
+
+        // Alone in its group at a restarted Alertmanager, it would close that incident when it ends.
+        let would_be_alone = || {
+            !is_shown
+                && now < state.refilled_at + RESEND_TIME
+                && state.gate.has(GateReason::Restart, now)
+                && self.lacks_group(index, stored)
+        };
+        let is_sent = is_due && is_ready && !would_outlast && !would_be_alone();
+        Some(if is_sent { Late::Due(ends_at) } else { Late::Waits })
     }
 
     /// The alert as firing until `ends_at`.
@@ -214,8 +226,12 @@ impl Ledger {
             let left = until.map_or(Duration::ZERO, |until| until.since(now));
             Some(left.clamp(CHECK_INTERVAL, REVIEW_INTERVAL))
         };
-        let unseen = self.destinations[index].unseen.iter();
-        unseen.filter(|(_, it)| !it.exposure.is_on_time()).filter_map(next).min()
+        let state = &self.destinations[index];
+        let routing = self.routing(state.destination.set);
+        let mutes =
+            state.overstaying(now, alerts).any(|it| routing.is_inhibitor(&it.0.alert.labels));
+        let unseen = state.unseen.iter().filter(|(_, it)| !it.exposure.is_on_time());
+        unseen.filter_map(next).chain(mutes.then_some(REVIEW_INTERVAL)).min()
     }
 }
 

@@ -6,8 +6,8 @@
 //! | `Unsent` | It is accepted promptly, or not | `OnTime`, or `Delayed` |
 //! | `Unsent` | It has ended, no working replica is `OnTime`, and the review passes | `Owed` |
 //! | `Delayed` | Likewise | `Holding` |
-//! | `Owed` | It is accepted | `Holding` |
-//! | `OnTime` | A late inhibitor mutes it, or the Alertmanager returns from an outage | `Delayed` |
+//! | `Owed` | It is accepted, or another sender's firing is listed | `Holding` |
+//! | `OnTime` | A late inhibitor mutes it, the Alertmanager returns from an outage, or its status is missing | `Delayed` |
 //! | any | The Alertmanager restarts | `Unsent` |
 //! | any | The same process responds after `until` | Done, for the entry |
 //! | `OnTime` | Its resolve is accepted | Done, for the entry |

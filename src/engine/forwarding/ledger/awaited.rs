@@ -7,6 +7,7 @@ use super::gate::{AwaitedGroup, FLUSH_MARGIN};
 use super::passage::Passage;
 use super::recipient::Recipient;
 use crate::engine::backup::need::timeouts::Timeouts;
+use crate::engine::forwarding::late::state::Exposure;
 use crate::engine::forwarding::routing::GroupKey;
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ends::Audience;
@@ -128,7 +129,8 @@ impl Ledger {
 
         let has_awaited =
             gate.awaits(now).is_some() && alerts.slots().any(|(slot, _)| is_awaited(slot));
-        if has_awaited && gate.groups.is_none() && resolves().next().is_some() {
+        let has_late = || state.unseen.values().any(|it| matches!(it.exposure, Exposure::Owed(_)));
+        if has_awaited && gate.groups.is_none() && (has_late() || resolves().next().is_some()) {
             gate.groups = self.awaited_groups(index, alerts);
         }
         gate.update_groups(now, is_awaited);
@@ -136,6 +138,19 @@ impl Ledger {
             gate.has(GateReason::OtherSenders, now) && resolves().any(|(_, it)| gate.is_stale(it));
         gate.open(now, has_awaited, has_stale);
         self.destinations[index].gate = gate;
+    }
+
+    /// Returns true if an awaited alert may share a group with this one.
+    pub(in crate::engine::forwarding) fn lacks_group(
+        &self,
+        index: usize,
+        stored: &StoredAlert,
+    ) -> bool {
+        let state = &self.destinations[index];
+        state.gate.groups.as_ref().is_none_or(|awaited| {
+            let mut own = self.routing(state.destination.set).groups(&stored.alert.labels);
+            own.any(|key| awaited.contains_key(&key))
+        })
     }
 
     /// `None` if the routes are unknown.

@@ -7,6 +7,7 @@ use super::gate::{CHECK_INTERVAL, GROUPING_DELAY};
 use super::recipient::Recipient;
 use super::state::MAX_QUEUE_TIME;
 use crate::engine::backup::need::timeouts::Timeouts;
+use crate::engine::forwarding::late::resolves::may_linger;
 use crate::engine::forwarding::late::sending::Late;
 use crate::engine::forwarding::late::state::Exposure;
 use crate::engine::forwarding::routing::MAX_HOLD;
@@ -53,14 +54,12 @@ impl Ledger {
         if !stored.fires(Audience::Alertmanagers, now)
             || (alert.timeout && stored.end(Audience::Sender) <= now)
         {
-            return state.keeps(slot) && !self.has_newest(state.destination.set, slot);
+            return state.keeps(slot)
+                && self.known_timeout(index, slot, stored).is_none_or(|at| now < at);
         }
 
-        // An Alertmanager gives an alert without `endsAt` a full `resolve_timeout` from receipt. A
-        // late retry would extend it, so it is skipped if another Alertmanager of the entry has the
-        // alert. One that has an earlier push would time out first, and close the incident.
-        let has_earlier = progress.has_accepted_firing() && !progress.is_lost();
-        let would_extend = alert.timeout && alert.updated_at < works_since && !has_earlier;
+        // A late retry would feed a switch for a full `resolve_timeout` more.
+        let would_extend = alert.timeout && !stored.is_event() && alert.updated_at < works_since;
         !(would_extend && self.has_newest(state.destination.set, slot))
     }
 
@@ -208,13 +207,16 @@ impl Ledger {
             states.push(Accepted {
                 id: stored.id,
                 sequence: stored.newest,
-                alert: forwarded(stored, is_late),
+                alert: self.forwarded(index, slot, stored, is_late),
                 timing: if is_late { Timing::LateEvent } else { Timing::AsPushed },
                 change: state.is_pending(slot).then_some(Change::Firing),
                 path: stored.path.clone(),
             });
         }
         states.extend(ended);
+        let routing = self.routing(state.destination.set);
+        has_late |=
+            resolves.iter().any(|(slot, it)| state.is_pending(*slot) && may_linger(routing, it));
         states.extend(resolves.into_iter().map(|(slot, stored)| Accepted {
             change: state.is_pending(slot).then_some(stored.phase),
             ..self.resolve_state(stored, state.resolve_kind(slot, stored), to.is_tocsin)
@@ -244,17 +246,30 @@ impl Ledger {
         due.retain(|(slot, stored)| passage.holds(*slot, stored).is_none());
         passage.report(Some(reason), CHECK_INTERVAL)
     }
-}
 
-/// The state to send. An event without `endsAt` gets its timeout from the Alertmanager, and usually
-/// its start too. With an old start, its group would be flushed before the other events arrive, and
-/// those would time out before the next flush.
-fn forwarded(stored: &StoredAlert, is_late: bool) -> Arc<Alert> {
-    if !stored.is_open_ended() {
-        return stored.state(Audience::Alertmanagers);
+    /// The state to send. An event without `endsAt` gets its timeout from the Alertmanager, and usually
+    /// its start too. With an old start, its group would be flushed before the other events arrive, and
+    /// those would time out before the next flush. A copy gets the times of the original.
+    fn forwarded(
+        &self,
+        index: usize,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+        is_late: bool,
+    ) -> Arc<Alert> {
+        if !stored.is_open_ended() {
+            return stored.state(Audience::Alertmanagers);
+        }
+
+        let alert = Alert::clone(&stored.alert);
+        if is_late && let Some(ends_at) = self.known_timeout(index, slot, stored) {
+            let starts_at = ends_at - stored.validity();
+            return Arc::new(Alert { starts_at, ends_at, timeout: false, ..alert });
+        }
+
+        let keeps_start =
+            !is_late && matches!(stored.origin, Origin::Event { has_start: true, .. });
+        let starts_at = if keeps_start { alert.starts_at } else { Timestamp::ZERO };
+        Arc::new(Alert { starts_at, ends_at: Timestamp::MAX, ..alert })
     }
-
-    let keeps_start = !is_late && matches!(stored.origin, Origin::Event { has_start: true, .. });
-    let starts_at = if keeps_start { stored.alert.starts_at } else { Timestamp::ZERO };
-    Arc::new(Alert { starts_at, ends_at: Timestamp::MAX, ..Alert::clone(&stored.alert) })
 }

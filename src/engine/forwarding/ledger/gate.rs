@@ -47,7 +47,7 @@ pub(in crate::engine::forwarding) struct Gate {
     last_stale_push: Sequence,
     /// tocsin's startup.
     restored_before: Timestamp,
-    /// The groups of the awaited alerts. `None` until a resolve is due, and without the routes.
+    /// The groups of the awaited alerts. `None` until a resolve or a late firing is due, and without the routes.
     pub(super) groups: Option<HashMap<GroupKey, AwaitedGroup>>,
 }
 
@@ -122,7 +122,7 @@ impl Gate {
         self.limits.iter().map(|(reason, until)| (*reason, *until)).filter(move |it| now < it.1)
     }
 
-    pub(super) fn has(&self, reason: GateReason, now: Timestamp) -> bool {
+    pub(in crate::engine::forwarding) fn has(&self, reason: GateReason, now: Timestamp) -> bool {
         self.reasons(now).any(|(running, _)| running == reason)
     }
 

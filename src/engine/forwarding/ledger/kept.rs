@@ -17,11 +17,15 @@
 //!
 //! Whenever a kept event is `Unsent` for every Alertmanager of the entry, it is *renewed*: its firing
 //! is pending again. So after an outage, it looks new and pages.
+//!
+//! A replica that lacks a peer's event would close the event's group. But with a full timeout of its
+//! own, it would reopen the incident that the peer closes. So it gets a *copy*, which ends when the
+//! event times out at the peer. A copy may be too short for a flush, so the event stays `Unsent` there.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::state::{DestinationState, Kept};
+use super::state::{DestinationState, Kept, MAX_QUEUE_TIME};
 use super::{Ledger, RecordedOutcome};
 use crate::engine::forwarding::late::state::Exposure;
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
@@ -44,6 +48,21 @@ impl DestinationState {
         self.kept.insert(slot, kept);
     }
 
+    /// The events that it has got late, and still has after their sender's end. Each with its timeout.
+    pub(in crate::engine::forwarding) fn overstaying<'a>(
+        &self,
+        now: Timestamp,
+        alerts: &'a Alerts,
+    ) -> impl Iterator<Item = (&'a StoredAlert, Timestamp)> {
+        self.kept.iter().filter_map(move |(slot, kept)| {
+            let (Kept::Until(timeout), Some(stored)) = (*kept, alerts.at(*slot)) else {
+                return None;
+            };
+            let end = stored.end(Audience::Sender);
+            (end <= now && end + MAX_QUEUE_TIME < timeout).then_some((stored, timeout))
+        })
+    }
+
     /// The event is not delivered late either.
     fn give_up_kept(&mut self, slot: AlertSlot) {
         if self.kept.remove(&slot).is_some() {
@@ -63,6 +82,28 @@ impl Ledger {
     /// Returns true if the alert is a kept event for any destination.
     pub(in crate::engine) fn keeps(&self, slot: AlertSlot) -> bool {
         self.destinations.iter().any(|state| state.keeps(slot))
+    }
+
+    /// When an event without `endsAt` times out, if this Alertmanager is to get only a copy. That is so
+    /// if a peer has its last push, or if it is resent in case of a hidden restart.
+    pub(super) fn known_timeout(
+        &self,
+        index: usize,
+        slot: AlertSlot,
+        stored: &StoredAlert,
+    ) -> Option<Timestamp> {
+        let state = &self.destinations[index];
+        let set = state.destination.set;
+        let is_resent = state.is_blind && matches!(state.kept.get(&slot), Some(Kept::Until(_)));
+        (is_resent || self.has_newest(set, slot))
+            .then(|| self.timeouts(set, slot).fold(stored.end(Audience::Sender), Ord::max))
+    }
+
+    fn timeouts(&self, set: [u8; 16], slot: AlertSlot) -> impl Iterator<Item = Timestamp> {
+        self.of_entry(set).filter_map(move |state| match state.kept.get(&slot)? {
+            Kept::Until(timeout) => Some(*timeout),
+            Kept::Unsent => None,
+        })
     }
 
     /// The kept events that have timed out in tocsin, each with a push URL for which it is pending.
@@ -113,10 +154,16 @@ impl Ledger {
         alerts: &Alerts,
     ) {
         let Some(index) = self.index_of(destination) else { return };
-        let state = &mut self.destinations[index];
         for RecordedOutcome { id, outcome, .. } in recorded {
-            let Some(slot) = alerts.slot_of_id(*id).filter(|it| state.keeps(*it)) else { continue };
+            let is_kept = |slot: &AlertSlot| self.destinations[index].keeps(*slot);
+            let Some(slot) = alerts.slot_of_id(*id).filter(is_kept) else { continue };
+            let is_at_peer =
+                self.timeouts(self.destinations[index].destination.set, slot).next().is_some();
+
+            let state = &mut self.destinations[index];
             match alerts.at(slot).filter(|_| outcome.is_delivered()) {
+                // It has got a copy.
+                Some(stored) if is_at_peer && stored.alert.updated_at + MAX_QUEUE_TIME < now => {}
                 Some(stored) => state.set_kept(slot, Kept::Until(now + stored.validity())),
                 None => state.give_up_kept(slot),
             }

@@ -14,7 +14,6 @@
 //! | the alert resolved a minute ago | a firing is superseded or unnoticed |
 //! | a firing alert's `endsAt` passes | expired (too late) or unnoticed |
 //! | either of those, but the firing is kept or may be delivered late | none yet |
-//! | another Alertmanager of the entry has accepted a firing without `endsAt` | superseded |
 //! | a resolve is older than `StoreLimits::end_expiry`, and an event's firing would be over | expired (too late) |
 //! | the Alertmanager is removed, and its entry has others | superseded |
 //! | the Alertmanager restarts, and another has accepted the direct firing | superseded |
@@ -293,10 +292,13 @@ impl Ledger {
         let state = &mut self.destinations[index];
         if accepted {
             let limit = if state.is_failing { MAX_QUEUE_TIME } else { MAX_PROBE_GAP };
-            if !state.answered_at.is_zero() && now.since(state.answered_at) > limit {
+            if state.is_failing && !state.has_answered {
+                // The outage may have begun before tocsin's restart, or before its entry was edited.
+                state.outage_since = Some(Timestamp::ZERO);
+            } else if !state.answered_at.is_zero() && now.since(state.answered_at) > limit {
                 state.outage_since.get_or_insert(state.answered_at);
             }
-            state.answered_at = now;
+            (state.answered_at, state.has_answered) = (now, true);
         } else {
             state.failed_at = now;
         }
@@ -467,7 +469,6 @@ impl Ledger {
             return;
         }
 
-        self.close_needless_firings(alerts, now);
         let too_late = ChangeOutcome::Expired(Expiry::TooLate);
         for (slot, stored) in
             alerts.slots().filter(|(_, stored)| !stored.fires(Audience::Alertmanagers, now))
@@ -489,26 +490,6 @@ impl Ledger {
         }
     }
 
-    /// A firing without `endsAt` is not retried once another Alertmanager of the entry has it.
-    fn close_needless_firings(&mut self, alerts: &Alerts, now: Timestamp) {
-        let is_waiting = |it: &StoredAlert| {
-            it.phase == Change::Firing
-                && it.alert.timeout
-                && it.alert.updated_at + MAX_QUEUE_TIME < now
-        };
-        for index in 0..self.destinations.len() {
-            let state = &self.destinations[index];
-            let needless = Vec::from_iter(state.pending_firings().filter(|slot| {
-                alerts.at(*slot).is_some_and(is_waiting)
-                    && self.of_entry(state.destination.set).any(|it| it.has_accepted(*slot))
-            }));
-            for slot in needless {
-                let superseded = ChangeOutcome::Superseded;
-                self.destinations[index].record_outcome(slot, Change::Firing, superseded);
-            }
-        }
-    }
-
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
         self.lost_events.values_mut().for_each(|lost| lost.at = lost.at - by);
         self.ended.set_clock_back(by);
@@ -525,7 +506,9 @@ impl Ledger {
             }
             state.ends.values_mut().for_each(|it| it.set_clock_back(by));
             (state.late_at, state.failed_at) = (state.late_at - by, state.failed_at - by);
+            state.held_groups.values_mut().for_each(|at| *at = *at - by);
             (state.next_timeout, state.repeated_at) = (Timestamp::ZERO, Timestamp::ZERO);
+            state.resent_at = Timestamp::ZERO;
             state.dispatches_at = state.dispatches_at - by;
             state.answered_at = state.answered_at - by;
             state.outage_since = state.outage_since.map(|since| since - by);
@@ -538,7 +521,7 @@ impl Ledger {
     pub(in crate::engine) fn end_downtime(&mut self, now: Timestamp) {
         self.all_progress().for_each(Progress::clear_unsent);
         for state in &mut self.destinations {
-            (state.is_failing, state.outage_since) = (false, None);
+            (state.is_failing, state.has_answered, state.outage_since) = (false, false, None);
             (state.failed_at, state.answered_at) = (now - Duration::from_nanos(1), now);
         }
     }

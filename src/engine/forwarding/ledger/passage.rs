@@ -30,19 +30,13 @@ impl Passage<'_> {
         let overtakes = self.earliest_firing.is_some_and(|firing| firing < stored.changed)
             && now < stored.resolved_at() + MAX_HOLD;
         let is_released = |reason| reason == GateReason::Restart && self.is_overdue(slot, stored);
-        (state.gate.awaits(now).filter(|it| self.lacks_group(stored) && !is_released(*it)))
-            .or(self.shut)
-            .or_else(|| is_stale.then_some(GateReason::OtherSenders))
-            .or_else(|| overtakes.then_some(GateReason::Backlog))
-    }
-
-    /// Returns true if an awaited alert may share a group with this one.
-    fn lacks_group(&self, resolve: &StoredAlert) -> bool {
-        let state = &self.ledger.destinations[self.index];
-        state.gate.groups.as_ref().is_none_or(|awaited| {
-            let mut own = self.ledger.routing(state.destination.set).groups(&resolve.alert.labels);
-            own.any(|key| awaited.contains_key(&key))
-        })
+        (state
+            .gate
+            .awaits(now)
+            .filter(|it| self.ledger.lacks_group(self.index, stored) && !is_released(*it)))
+        .or(self.shut)
+        .or_else(|| is_stale.then_some(GateReason::OtherSenders))
+        .or_else(|| overtakes.then_some(GateReason::Backlog))
     }
 
     /// Returns true if the replica has long had a firing whose resolve a peer has accepted.

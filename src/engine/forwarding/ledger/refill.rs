@@ -104,14 +104,8 @@ impl Ledger {
         stored: &StoredAlert,
         now: Timestamp,
     ) -> Need {
-        let state = &self.destinations[index];
-        // It would time out later here than at a peer, and reopen the incident that the peer closes.
-        let is_at_peer = stored.alert.timeout && self.has_newest(state.destination.set, slot);
-        match stored.fires(Audience::Routes, now) || state.keeps(slot) {
-            true if is_at_peer => Need::NextPush,
-            true => Need::Firing,
-            false => Need::Nothing,
-        }
+        let fires = stored.fires(Audience::Routes, now) || self.destinations[index].keeps(slot);
+        if fires { Need::Firing } else { Need::Nothing }
     }
 
     /// Stops retrying the direct firing alerts that the rule engine is about to resend, and any that awaits

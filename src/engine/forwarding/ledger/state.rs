@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::gate::Gate;
 use super::progress::Progress;
 use crate::engine::forwarding::late::state::{Exposure, Unseen};
-use crate::engine::forwarding::routing::Routing;
+use crate::engine::forwarding::routing::{GroupKey, Routing};
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Timestamp};
 
@@ -40,16 +40,23 @@ pub(crate) struct DestinationState {
     pub(in crate::engine::forwarding) dispatches_at: Timestamp,
     /// When it last accepted a firing that had ended.
     pub(crate) late_at: Timestamp,
+    /// The groups in which a delayed firing was kept beyond its end, and since when. Not durable.
+    pub(in crate::engine::forwarding) held_groups: BTreeMap<GroupKey, Timestamp>,
     /// No kept event times out there before this time. Not durable.
     pub(super) next_timeout: Timestamp,
     /// Whether its last request has failed, when one last did, and when one last succeeded. Not durable.
     pub(in crate::engine::forwarding) is_failing: bool,
     pub(in crate::engine::forwarding) failed_at: Timestamp,
     pub(super) answered_at: Timestamp,
+    /// Whether it has accepted a request since tocsin's startup. Not durable.
+    pub(super) has_answered: bool,
+    /// Whether it accepts pushes without a status, and when its events were last resent. Not durable.
+    pub(in crate::engine::forwarding) is_blind: bool,
+    pub(in crate::engine::forwarding) resent_at: Timestamp,
     /// Its last success before an outage that has not been reviewed yet. Not durable.
     pub(in crate::engine::forwarding) outage_since: Option<Timestamp>,
     /// When it was last found to have restarted. Not durable.
-    pub(super) refilled_at: Timestamp,
+    pub(in crate::engine::forwarding) refilled_at: Timestamp,
     /// Whether it has yet to be refilled after it was listed again. Not durable.
     pub(super) is_relisted: bool,
     pub(in crate::engine::forwarding) gate: Gate,
@@ -64,6 +71,7 @@ impl DestinationState {
             progress: Vec::new(),
             unseen: BTreeMap::new(),
             late_at: Timestamp::ZERO,
+            held_groups: BTreeMap::new(),
             kept: BTreeMap::new(),
             ends: BTreeMap::new(),
             repeated_at: Timestamp::ZERO,
@@ -72,6 +80,9 @@ impl DestinationState {
             is_failing: false,
             failed_at: Timestamp::ZERO,
             answered_at: Timestamp::ZERO,
+            has_answered: false,
+            is_blind: false,
+            resent_at: Timestamp::ZERO,
             outage_since: None,
             refilled_at: Timestamp::ZERO,
             is_relisted: false,
@@ -118,7 +129,8 @@ impl DestinationState {
         fired_at: Timestamp,
         hold: Duration,
     ) -> bool {
-        now.since(fired_at) <= MAX_QUEUE_TIME
+        // The clock may have been set back while tocsin was down.
+        (fired_at..=fired_at + MAX_QUEUE_TIME).contains(&now)
             && self.failed_at < fired_at
             && self.late_at + hold * 2 <= now
     }

@@ -106,7 +106,7 @@ async fn an_event_without_an_end_that_a_replica_is_never_sent_does_not_stay_pend
     let rig = Rig::with(&["one", "two"], |_| {}).await;
     rig.network.set("two", Behavior::Down);
     rig.push(vec![Alert { timeout: true, ..job(&rig, "once", 300 * SECOND) }]);
-    sleep(20 * SECOND).await;
+    sleep(310 * SECOND).await;
     rig.network.set("two", Behavior::Up);
     sleep(90 * SECOND).await;
 

@@ -156,7 +156,7 @@ async fn a_replica_gets_an_event_when_the_only_one_that_has_it_stops_or_restarts
         wait(1).await;
         rig.discover(&[(1, &["am", "new"])]).await;
         wait(5).await;
-        assert_eq!(rig.network.names("new"), [""; 0]);
+        assert_eq!(rig.network.has_ends("new"), [true], "a copy");
 
         if restarts {
             rig.network.restart("am");
@@ -166,7 +166,7 @@ async fn a_replica_gets_an_event_when_the_only_one_that_has_it_stops_or_restarts
         }
         // An unreachable one may still page, so the event waits until just before its timeout.
         wait(if restarts { 60 } else { 290 }).await;
-        assert_eq!(rig.network.names("new"), ["once"], "restarts: {restarts}");
+        assert_eq!(rig.network.has_ends("new"), [true, false], "restarts: {restarts}");
     }
 }
 

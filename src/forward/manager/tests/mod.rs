@@ -55,6 +55,8 @@ enum Behavior {
     Slow(Duration),
     /// Applies each post, but too late for the client. With `Some`, a proxy responds with 504 after that time.
     Late(Option<Duration>),
+    /// Likewise, but it responds to empty lists in time.
+    LateWithAlerts,
     /// Status requests time out.
     NoStatus,
     /// Only status requests take this long.
@@ -156,6 +158,11 @@ impl Network {
             .collect()
     }
 
+    /// Whether each of those alerts has an `endsAt`.
+    fn has_ends(&self, host: &str) -> Vec<bool> {
+        self.alerts(host).iter().map(|it| it["endsAt"] != "0001-01-01T00:00:00.000Z").collect()
+    }
+
     fn batches(&self, host: &str) -> Vec<usize> {
         let accepted = self.accepted.lock().expect("lock is not poisoned");
         accepted
@@ -238,6 +245,12 @@ impl Post for Client {
             let mut response = status(200);
             match network.behavior(&request.url) {
                 Behavior::Up | Behavior::SlowStatus(_) | Behavior::NoStatus => {}
+                Behavior::LateWithAlerts if alerts.is_empty() => {}
+                Behavior::LateWithAlerts => {
+                    tokio::time::sleep(request.timeout).await;
+                    network.accepted.lock().unwrap().push((request.url.to_string(), alerts));
+                    return Err(timed_out());
+                }
                 Behavior::Late(proxy_timeout) => {
                     let proxy_timeout = proxy_timeout.filter(|it| *it < request.timeout);
                     tokio::time::sleep(proxy_timeout.unwrap_or(request.timeout)).await;

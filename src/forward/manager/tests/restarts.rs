@@ -41,7 +41,7 @@ async fn a_closed_connection_is_not_a_restart() {
 
 /// Alertmanager restarts the `resolve_timeout` of such an alert each time it receives it.
 #[tokio::test(start_paused = true)]
-async fn a_repeated_alert_without_ends_at_is_not_retried_once_accepted_elsewhere() {
+async fn a_repeated_alert_without_ends_at_is_retried_with_an_end_once_accepted_elsewhere() {
     let rig = Rig::with(&["one", "two"], |_| {}).await;
     rig.network.set("two", Behavior::Down);
     let endless = |name: &str| {
@@ -53,8 +53,8 @@ async fn a_repeated_alert_without_ends_at_is_not_retried_once_accepted_elsewhere
     rig.network.set("two", Behavior::Up);
     rig.push(rig.firing(["b".to_owned()]));
     tokio::time::sleep(Duration::from_secs(10)).await;
-    assert_eq!(rig.network.names("two"), ["b"]);
-    assert_eq!(rig.network.names("one"), ["a", "b"]);
+    assert_eq!(["one", "two"].map(|it| rig.network.names(it)), [["a", "b"]; 2]);
+    assert_eq!(["one", "two"].map(|it| rig.network.has_ends(it)[0]), [false, true]);
 }
 
 /// A new timeout or password causes no resend, and pending alerts stay pending.

@@ -90,7 +90,7 @@ async fn an_event_is_resent_once_every_alertmanager_has_lost_it_within_its_timeo
         rig.settle().await;
         rig.network.restart("one");
         wait(1).await;
-        assert_eq!(rig.network.names("one"), ["once"], "two still has it");
+        assert_eq!(rig.network.names("one"), ["once", "once"], "a copy of what two has");
         wait(minutes).await;
         rig.network.set("two", Behavior::Down);
         rig.network.set("one", Behavior::Down);
@@ -104,16 +104,18 @@ async fn an_event_is_resent_once_every_alertmanager_has_lost_it_within_its_timeo
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_replica_gets_an_event_only_if_no_other_has_it() {
+async fn a_new_replica_gets_a_copy_of_an_event_and_all_of_it_once_no_other_has_it() {
     let rig = Rig::with(&["old"], |_| {}).await;
-    rig.push(vec![without_end(&rig, "once")]);
-    rig.settle().await;
-    rig.discover(&[(1, &["old", "new"])]).await;
+    let event = without_end(&rig, "once");
+    let timeout = event.ends_at.to_rfc3339_millis();
+    rig.push(vec![event]);
     wait(1).await;
-    assert_eq!(rig.network.names("new"), [""; 0]);
-    rig.discover(&[(1, &["new"])]).await;
-    wait(1).await;
-    assert_eq!(rig.network.names("new"), ["once"]);
+    for replicas in [&["old", "new"][..], &["new"]] {
+        rig.discover(&[(1, replicas)]).await;
+        wait(1).await;
+    }
+    assert_eq!(rig.network.alerts("new")[0]["endsAt"], timeout);
+    assert_eq!(rig.network.has_ends("new"), [true, false]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -60,6 +60,25 @@ async fn new_alerts_overtake_resends_while_every_request_times_out() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn resends_keep_up_while_only_requests_with_alerts_time_out() {
+    let rig = Rig::with(&["am"], |options| options.max_batch_size = 4).await;
+    rig.network.set("am", Behavior::LateWithAlerts);
+    for period in 0..5 {
+        for _resend in 0..2 {
+            rig.push(rig.firing(numbered(0..100)));
+            sleep(60 * SECOND).await;
+        }
+        assert_eq!(BTreeSet::from_iter(rig.network.names("am")).len(), 100, "period {period}");
+        rig.network.accepted.lock().unwrap().clear();
+    }
+
+    rig.network.set("am", Behavior::Up);
+    sleep(60 * SECOND).await;
+    let (_, balance) = rig.stop().await;
+    assert_eq!(balance.count(ChangeOutcome::Delivered), 100);
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_another_senders_firing_supersedes_a_late_resolve() {
     for (is_own, expected) in [(true, Some(false)), (false, Some(true))] {
         let rig = Rig::with(&["am"], |_| {}).await;

@@ -148,9 +148,9 @@ async fn a_resolve_follows_an_alertmanager_to_its_new_address() {
 }
 
 /// Alertmanager gives an alert without `endsAt` 5m from its arrival. Once one Alertmanager of an
-/// entry has accepted the alert, sending it late to another would extend it.
+/// entry has accepted the alert, another gets it only until that timeout.
 #[tokio::test]
-async fn an_alert_without_an_end_is_not_sent_late() {
+async fn an_alert_without_an_end_gets_one_at_a_late_replica() {
     let (first, late) = (mock_alertmanager().await, free_addr().to_string());
     let tocsin =
         TocsinBuilder::forwarding_to(&[first.address().to_string(), late.clone()]).start().await;
@@ -166,11 +166,13 @@ async fn an_alert_without_an_end_is_not_sent_late() {
     })
     .await;
     let late = mock_alertmanager_at(&late, 0.0).await;
-    push(&tocsin, &[fires("shop", "New", 3600.0)]).await;
-    wait_for_alert(&late, "New firing").await;
-    push(&tocsin, &[fires("shop", "Newer", 3600.0)]).await;
-    wait_for_alert(&late, "Newer firing").await;
-    assert_eq!(sent(&late), ["New firing", "Newer firing"]);
+    wait_for_alert(&late, "Open firing").await;
+    let has_end = |alertmanager: &Sink| {
+        let bodies = alertmanager.bodies();
+        let alert = bodies.iter().find_map(|body| body.get(0)).expect("an alert");
+        alert["endsAt"] != "0001-01-01T00:00:00.000Z"
+    };
+    assert_eq!([&first, &late].map(has_end), [false, true]);
 }
 
 /// An alert that is not resent also expires at the Alertmanager, which has the same `endsAt`. So

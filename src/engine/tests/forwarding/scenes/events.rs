@@ -1,11 +1,11 @@
 //! What the search does not see of events: times, texts, and the limits of the promise.
 
 use super::site::DAY;
-use super::site::{definition, ending, event, notified, restart, with_link, world};
+use super::site::{definition, ending, event, notified, resolve, restart, with_link, world};
 use crate::engine::Input;
 use crate::engine::tests::sim::{Answer, RULE_LINK, START, Sim, labels, secs};
 use crate::engine::tests::world::{
-    MINUTE, NOTHING, PROMETHEUS, Views, alert, transcript, upstream,
+    Link, MINUTE, NOTHING, PROMETHEUS, Views, alert, transcript, upstream,
 };
 use crate::model::{Alert, Destination};
 
@@ -227,5 +227,36 @@ fn a_long_alert_with_a_rules_link_is_an_event_until_it_is_resent() {
         world.wait(MINUTE);
         let received = world.alertmanagers[0].sim.engine.alerts().len();
         assert_eq!(received, usize::from(is_event), "{starts:?}");
+    }
+}
+
+/// Without the event, the first replica would close the group. With a full timeout, it would reopen it.
+#[test]
+fn a_replica_that_lacks_an_event_gets_it_until_it_times_out_at_its_peer() {
+    for is_restarted in [false, true] {
+        let mut world = world(false, 2);
+        world.reload(&upstream());
+        world.push(vec![with_link(&world, "job", DAY)]);
+        world.run(2);
+        world.alertmanagers[0].broken.insert(Link::Push);
+        world.push(vec![event(&world, "a")]);
+        let timeout = world.now() + secs(5 * MINUTE);
+
+        world.run(3);
+        world.repair_links();
+        if is_restarted {
+            let now = world.now();
+            world.alertmanagers[0].restart(now);
+        }
+        world.run(4);
+        world.push(vec![resolve(&world, "job")]);
+        world.run(5);
+        let stored = Vec::from_iter(world.alertmanagers[0].sim.engine.alerts().iter());
+        let copy = stored.iter().find(|it| it.alert.name() == "a");
+        assert_eq!(copy.map(|it| it.alert.ends_at), Some(timeout), "restarted: {is_restarted}");
+
+        world.run(15);
+        let all = notified(&world);
+        assert!(!all.contains(&"-job".to_owned()) && all.last().unwrap().contains("-a"), "{all:?}");
     }
 }

@@ -3,6 +3,7 @@
 mod aftermath;
 mod backup;
 mod events;
+mod findings;
 mod late;
 mod outlasting_outages;
 mod partitions;

@@ -14,27 +14,27 @@ use crate::engine::tests::world::Disturbance::{
 };
 use crate::engine::tests::world::{Disturbance, Episode, Order, Skew};
 
-const RULE: Kind = Kind::Rule { hold: 0 };
+pub(super) const RULE: Kind = Kind::Rule { hold: 0 };
 const RULE_WITH_FOR: Kind = Kind::Rule { hold: 300 };
 
-fn forwarder(recipe: Recipe) -> Setup {
+pub(super) fn forwarder(recipe: Recipe) -> Setup {
     let defaults = Setup::new(recipe, Own::NoOne, 1);
     Setup { group_wait: 10, group_interval: 60, is_clustered: false, ..defaults }
 }
 
-fn source(name: &str, kind: Kind, firing: Range<u64>) -> Source {
+pub(super) fn source(name: &str, kind: Kind, firing: Range<u64>) -> Source {
     Source::new(name, name, kind, firing)
 }
 
-fn job(firing: Range<u64>) -> Source {
+pub(super) fn job(firing: Range<u64>) -> Source {
     source("job", Kind::Job, firing)
 }
 
-fn inhibitor(kind: Kind, firing: Range<u64>) -> Source {
+pub(super) fn inhibitor(kind: Kind, firing: Range<u64>) -> Source {
     Source { role: Role::Inhibitor, ..source("inhibitor", kind, firing) }
 }
 
-fn target(firing: Range<u64>) -> Source {
+pub(super) fn target(firing: Range<u64>) -> Source {
     Source { role: Role::Target, ..source("target", Kind::Job, firing) }
 }
 
@@ -42,12 +42,12 @@ fn job_of_each_tenant(firing: Range<u64>) -> [Source; 2] {
     TENANTS.map(|it| Source { tenant: Some(it), ..source(it, Kind::Job, firing.clone()) })
 }
 
-fn fault(what: Disturbance, period: Range<u64>) -> Episode {
+pub(super) fn fault(what: Disturbance, period: Range<u64>) -> Episode {
     Episode::new(what, None, period)
 }
 
 #[track_caller]
-fn assert_harmless(setup: Setup, sources: &[Source], faults: &[Episode]) {
+pub(super) fn assert_harmless(setup: Setup, sources: &[Source], faults: &[Episode]) {
     let script = Script::with_ending(setup, sources.to_vec(), faults.to_vec());
     let observed = observe(&script);
     let findings = check(&script, &observed);

@@ -1,0 +1,49 @@
+//! Protects the alerts of an Alertmanager that accepts pushes while its status cannot be read.
+//!
+//! Only the status shows a restart. Suppose that a job has failed, and the Alertmanager then restarts
+//! unnoticed. It has lost the alert, and no sender repeats that. So while tocsin is *blind*:
+//!
+//! - It resends the events and the late firings once a minute, as a rule engine does with its alerts.
+//! - No firing counts as on time, so one that ends within its hold is sent again.
+//! - No incident counts as closed, so a restart that shows later still leads to its resolve.
+
+use super::resolves::REPEAT_INTERVAL;
+use super::state::{Exposure, LateStep};
+use crate::engine::forwarding::ledger::Ledger;
+use crate::engine::store::alerts::Alerts;
+use crate::engine::store::ends::Audience;
+use crate::model::{Contact, Timestamp};
+
+impl Ledger {
+    pub(super) fn review_blind(
+        &mut self,
+        now: Timestamp,
+        index: usize,
+        to: &Contact,
+        alerts: &Alerts,
+    ) -> Option<LateStep> {
+        let state = &mut self.destinations[index];
+        // A status that returns while the resolves still wait for it has hidden nothing.
+        state.is_blind = to.lacks_status && !to.is_unidentified;
+        if !state.is_blind {
+            return None;
+        }
+
+        if now >= state.resent_at + REPEAT_INTERVAL {
+            state.resent_at = now;
+            for (slot, stored) in alerts.slots() {
+                let fires = stored.fires(Audience::Alertmanagers, now) || state.keeps(slot);
+                let is_late = matches!(state.exposure(slot), Some(Exposure::Holding { .. }));
+                if is_late || (fires && stored.is_event() && state.has_accepted(slot)) {
+                    state.progress_mut(slot).mark_unsent();
+                }
+            }
+        }
+
+        let delayed = state.unseen.iter().filter_map(|(slot, unseen)| {
+            let Exposure::OnTime { until } = unseen.exposure else { return None };
+            Some((alerts.at(*slot)?.id, Exposure::Delayed { until }))
+        });
+        Some(LateStep::Set(state.destination.clone(), delayed.collect()))
+    }
+}

@@ -1,0 +1,145 @@
+//! What the search has found, one scene for each kind. No exemption applies to these.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::trials::{RULE, assert_harmless, fault, forwarder, inhibitor, job, source, target};
+use crate::engine::tests::forwarding::search::script::{Kind, LASTING, Source};
+use crate::engine::tests::forwarding::search::setup::{Own, Recipe, Setup};
+use crate::engine::tests::simulation::notifier::Downtime;
+use crate::engine::tests::world::Disturbance::{
+    ChangedPassword, ClockSetBack, Freeze, Link, Outage, QuickRestart, RemovedRules, Replace,
+    Tocsin,
+};
+use crate::engine::tests::world::{Condition, Episode, Order, Response, Skew};
+
+const EVENT: Kind = Kind::OpenEnded { is_resolved: false };
+const SLOW_CLOCK: Skew = Skew::Behind(Duration::from_millis(500));
+
+fn with_default_timers(recipe: Recipe) -> Setup {
+    Setup { is_clustered: false, ..Setup::new(recipe, Own::NoOne, 1) }
+}
+
+/// Two alerts of one group. The first fires throughout.
+fn joining(standing: Kind, kind: Kind, firing: Range<u64>) -> [Source; 2] {
+    [
+        Source::new("standing", "shared", standing, 10..LASTING),
+        Source::new("joining", "shared", kind, firing),
+    ]
+}
+
+fn blocked(response: Response, period: Range<u64>) -> Episode {
+    fault(Link(Condition::Blocked(response)), period)
+}
+
+#[test]
+fn a_pair_does_not_leave_a_late_page_to_each_other() {
+    let faults = [fault(Freeze(Order::Reversed), 405..945)];
+    assert_harmless(forwarder(Recipe::Pair), &joining(Kind::Job, RULE, 420..505), &faults);
+}
+
+#[test]
+fn a_restart_of_tocsin_does_not_hide_that_a_hold_fell_in_an_outage() {
+    let sources = [inhibitor(Kind::Job, 420..445), target(420..505)];
+    let faults = [fault(Freeze(Order::AsSent), 425..575), fault(Tocsin(Downtime::Kill), 510..520)];
+    assert_harmless(forwarder(Recipe::Socket), &sources, &faults);
+}
+
+#[test]
+fn neither_does_an_edit_of_the_entries() {
+    let sources = [inhibitor(Kind::Job, 420..445), target(420..505)];
+    let sources = sources.map(|it| Source { tenant: Some("a"), ..it });
+    let faults = [fault(Freeze(Order::AsSent), 425..575), fault(ChangedPassword, 510..520)];
+    assert_harmless(forwarder(Recipe::Tenants), &sources, &faults);
+}
+
+#[test]
+fn a_late_event_pages_although_an_old_alert_overtakes_it() {
+    // Which of the two is retried first depends on when the outage ends.
+    for end in [945, 950, 955] {
+        let (sources, faults) =
+            (joining(RULE, EVENT, 420..720), [blocked(Response::LoginPage, 405..end)]);
+        assert_harmless(with_default_timers(Recipe::Port), &sources, &faults);
+    }
+}
+
+#[test]
+fn a_delayed_alerts_hold_does_not_cost_the_next_one_its_group_wait() {
+    let sources = [job(420..465), Source::new("next", "job", Kind::Job, 840..885)];
+    let faults = [blocked(Response::Refused, 415..425)];
+    assert_harmless(with_default_timers(Recipe::Socket), &sources, &faults);
+}
+
+#[test]
+fn a_firing_from_the_future_is_not_given_up_as_too_short() {
+    let faults = [
+        fault(Outage, 405..650),
+        fault(ClockSetBack, 500..500),
+        fault(Tocsin(Downtime::Kill), 500..525),
+    ];
+    assert_harmless(forwarder(Recipe::Socket), &[job(420..445)], &faults);
+}
+
+#[test]
+fn a_late_firing_waits_for_its_group_at_a_restarted_alertmanager() {
+    let faults = [fault(Outage, 405..945), blocked(Response::Refused, 965..1500)];
+    assert_harmless(forwarder(Recipe::Port), &joining(RULE, Kind::Shortened, 420..445), &faults);
+}
+
+#[test]
+fn a_timed_out_alert_is_late_at_every_replica() {
+    let setup = Setup { replicas: 3, is_clustered: true, ..forwarder(Recipe::Port) };
+    let [mut standing, removed] = joining(Kind::Job, RULE, 420..445);
+    standing.firings[0].end = 865;
+    let faults = [fault(QuickRestart, 425..425), fault(RemovedRules, 425..425)];
+    assert_harmless(setup, &[standing, Source { is_removable: true, ..removed }], &faults);
+}
+
+#[test]
+fn a_restart_without_a_status_loses_neither_an_event_nor_a_resolve() {
+    let faults = [fault(Link(Condition::StatusHangs), 300..1500), fault(QuickRestart, 425..425)];
+    let sources = [
+        job(420..765),
+        source("short", Kind::Job, 410..445),
+        source("event", EVENT, 420..720),
+        source("repaired", Kind::Job, 10..400),
+    ];
+    assert_harmless(with_default_timers(Recipe::Port), &sources, &faults);
+}
+
+#[test]
+fn an_inhibitor_whose_timeout_starts_after_an_outage_loses_no_page() {
+    let sources = [inhibitor(EVENT, 420..720), target(1080..1105)];
+    let faults = [blocked(Response::Refused, 405..945)];
+    assert_harmless(forwarder(Recipe::Socket), &sources, &faults);
+}
+
+#[test]
+fn a_slow_clock_does_not_keep_an_inhibitor_firing() {
+    let sources = [inhibitor(RULE, 420..505), Source { kind: EVENT, ..target(240..540) }];
+    assert_harmless(Setup { skew: SLOW_CLOCK, ..forwarder(Recipe::Port) }, &sources, &[]);
+}
+
+#[test]
+fn nor_a_target_that_ends_with_its_inhibitor() {
+    let sources = [inhibitor(RULE, 420..505), Source { kind: RULE, ..target(420..505) }];
+    assert_harmless(Setup { skew: SLOW_CLOCK, ..forwarder(Recipe::Socket) }, &sources, &[]);
+}
+
+#[test]
+fn a_late_firing_does_not_take_its_end_from_a_peers_hold_before_an_outage() {
+    let setup = Setup { start_delay: 90, ..Setup::new(Recipe::PolledOnlyPath, Own::NoOne, 3) };
+    let faults = [fault(Outage, 405..1425), fault(Freeze(Order::Reversed), 1545..2085)];
+    assert_harmless(setup, &[job(420..465)], &faults);
+}
+
+/// Each run ends with a comparison of the journal and the running engine.
+#[test]
+fn a_replay_closes_a_firing_that_has_timed_out_between_two_reviews() {
+    let setup = Setup { skew: SLOW_CLOCK, ..Setup::new(Recipe::Socket, Own::Backup, 3) };
+    let faults = [
+        Episode::new(Link(Condition::Blocked(Response::LoginPage)), Some(0), 425..450),
+        fault(Replace, 435..445),
+    ];
+    assert_harmless(setup, &[source("event", Kind::Shortened, 420..435)], &faults);
+}
