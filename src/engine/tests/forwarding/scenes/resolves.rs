@@ -41,8 +41,8 @@ fn the_success_of_a_job_that_never_failed_is_not_repeated() {
 }
 
 #[test]
-fn a_resolve_from_before_a_restart_waits_for_prometheus() {
-    for is_accepted in [true, false] {
+fn a_resolve_from_before_a_restart_waits_for_prometheus_even_if_tocsin_crashes() {
+    for (is_accepted, crashes) in [(true, false), (false, false), (true, true), (false, true)] {
         let mut world = shared_incident(&["job"]);
         if !is_accepted {
             world.kill_alertmanagers();
@@ -50,8 +50,11 @@ fn a_resolve_from_before_a_restart_waits_for_prometheus() {
         world.push(vec![resolve(&world, "job")]);
         world.run(2);
         restart(&mut world);
+        if crashes {
+            world.kill_sidecar();
+        }
         resend_late(&mut world);
-        assert_eq!(notified(&world), ["db job", "db -job"], "accepted: {is_accepted}");
+        assert_eq!(notified(&world), ["db job", "db -job"], "{is_accepted} {crashes}");
     }
 }
 
@@ -65,22 +68,6 @@ fn a_second_restart_renews_the_wait_for_prometheus() {
     }
     resend_late(&mut world);
     assert_eq!(notified(&world), ["db job", "db -job"]);
-}
-
-#[test]
-fn the_wait_for_prometheus_survives_a_crash_of_tocsin() {
-    for is_accepted in [true, false] {
-        let mut world = shared_incident(&["job"]);
-        if !is_accepted {
-            world.kill_alertmanagers();
-        }
-        world.push(vec![resolve(&world, "job")]);
-        world.run(2);
-        restart(&mut world);
-        world.kill_sidecar();
-        resend_late(&mut world);
-        assert_eq!(notified(&world), ["db job", "db -job"], "accepted: {is_accepted}");
-    }
 }
 
 #[test]
