@@ -20,13 +20,12 @@ pub(super) enum Cause {
     ShiftedMute,
     GraceMutes,
     OtherSender,
-    NoEnd,
-    HiddenRestart,
+    StaleFlush,
     FlakyLink,
 }
 
 /// Each with the words that begin its entry.
-const CAUSES: [(Cause, &str); 13] = [
+const CAUSES: [(Cause, &str); 12] = [
     (Cause::BrokenPager, "Alertmanager accepts the alert, but pages no one"),
     (Cause::LostLog, "Alertmanager loses its notification log"),
     (Cause::MutedResolve, "The alert ends while Alertmanager mutes it"),
@@ -37,8 +36,7 @@ const CAUSES: [(Cause, &str); 13] = [
     (Cause::ShiftedMute, "An outage shifts an alert"),
     (Cause::GraceMutes, "The grace keeps an inhibitor firing"),
     (Cause::OtherSender, "Alertmanager is recovering from a fault"),
-    (Cause::NoEnd, "An event has no `endsAt`"),
-    (Cause::HiddenRestart, "Alertmanager restarts while tocsin cannot read its status"),
+    (Cause::StaleFlush, "A replica sends a resolve after waiting for its turn"),
     (Cause::FlakyLink, "Only some requests get through in time"),
 ];
 
@@ -53,8 +51,10 @@ impl Cause {
             Self::TocsinDown | Self::ShiftedMute | Self::GraceMutes => true,
             // A few seconds decide whether it meets its flush.
             Self::ShortWithBackup => firing.end - firing.start <= MINUTE,
-            // The pager has lost an earlier resolve.
-            Self::BrokenPager => firing.start >= story.script.ending,
+            // The pager has lost an earlier resolve, or has broken while the page was delayed.
+            Self::BrokenPager => {
+                firing.start >= story.script.ending || delays_into_broken_pager(story, firing)
+            }
             _ => false,
         }
     }
@@ -116,11 +116,6 @@ impl Cause {
             Self::BetweenFlushes => is_page && may_miss_flushes(story, firing),
             Self::ShiftedMute => is_page && has_shifted_mute(story, firing),
             Self::GraceMutes => is_page && source.role == Role::Target && grace_may_mute(story),
-            Self::HiddenRestart => {
-                is_at_pager
-                    && (is_page || matches!(harm, Harm::FalseResolve | Harm::OpenIncident))
-                    && hides_a_restart(story)
-            }
             Self::FlakyLink => {
                 let recent = story.faults(at.saturating_sub(VALIDITY + story.recovery()), *at);
                 let links =
@@ -129,12 +124,8 @@ impl Cause {
                     links.iter().any(|it| it.disturbance == Disturbance::Link(Condition::Delayed));
                 *harm == Harm::FalseResolve && is_at_pager && (is_delayed || links.len() > 1)
             }
-            Self::NoEnd => {
-                matches!(harm, Harm::FalseResolve | Harm::Reopened)
-                    && matches!(source.kind, Kind::OpenEnded { .. })
-                    && setup.replicas > 1
-                    && story.group().count() > 1
-                    && story.faults(firing.start, firing.end).next().is_some()
+            Self::StaleFlush => {
+                *harm == Harm::FalseResolve && is_at_pager && arrives_during_a_wait(story, *at)
             }
             Self::OtherSender => {
                 let has_restart =
@@ -150,26 +141,26 @@ impl Cause {
     }
 }
 
+fn delays_into_broken_pager(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let is_pager = |it: &Episode| it.disturbance.part() == Part::Pager;
+    let mut delays = story.faults(firing.start, firing.end).filter(|it| !is_pager(it));
+    delays.any(|it| story.faults(it.period.end, it.period.end + story.recovery()).any(is_pager))
+}
+
 /// A replica that is killed gets its log back only from a peer that has kept running.
 fn loses_log(story: &Story<'_>, fault: &Episode) -> bool {
     let has_peer = fault.replica.is_some() && story.script.setup.is_clustered;
     fault.disturbance == Disturbance::Crash && (!has_peer || story.script.episodes.len() > 1)
 }
 
-/// Returns true if pushes reach a new process, and its status does not reach tocsin.
-fn hides_a_restart(story: &Story<'_>) -> bool {
-    use Condition::{Delayed, GatewayTimeout, LosesResponses, StatusHangs};
-    let hides = |it: &Episode| {
-        matches!(
-            it.disturbance,
-            Disturbance::Link(Delayed | GatewayTimeout | LosesResponses | StatusHangs)
-        )
-    };
-    let mut restarts = story.script.episodes.iter().filter(|it| {
-        it.disturbance.part() == Part::Alertmanager
-            && !matches!(it.disturbance, Disturbance::Freeze(_) | Disturbance::Reload)
-    });
-    restarts.any(|it| story.faults(it.period.end, it.period.end + MINUTE).any(hides))
+/// Returns true if a fault has delayed the alert into the time between a replica's flush and its turn `at`.
+fn arrives_during_a_wait(story: &Story<'_>, at: u64) -> bool {
+    let (setup, firing) = (&story.script.setup, story.firing_before(at));
+    let wait = at.saturating_sub(setup.peer_wait() + 1)..=at;
+    let page = story.received.page_in(&(firing.start..at));
+    setup.replicas > 1
+        && story.faults(firing.start, at).next().is_some()
+        && page.is_some_and(|it| wait.contains(&it.at))
 }
 
 fn inhibitors<'a>(story: &Story<'a>) -> impl Iterator<Item = &'a Source> + use<'a> {
@@ -216,6 +207,7 @@ fn may_miss_flushes(story: &Story<'_>, firing: &Range<u64>) -> bool {
             || it.period.end <= unmuted_at
             || it.period.is_empty()
             || it.disturbance.only_hides_evidence()
+            || it.disturbance.condition().is_some_and(|it| !it.fails_pushes())
             || matches!(it.disturbance.part(), Part::RuleEngine | Part::Pager)
     };
     let mut faults = story.faults(0, firing.end).peekable();
@@ -233,17 +225,19 @@ fn has_shifted_mute(story: &Story<'_>, firing: &Range<u64>) -> bool {
                 own.start <= fault.period.end + story.recovery() && fault.period.end <= own.end;
             let misses_end =
                 fault.disturbance.downtime().is_some() && fault.period.contains(&own.end);
+            // The link reorders the inhibitor's firing and its resolve, and no target is ever late.
+            let is_revived = fault.disturbance == Disturbance::Link(Condition::Delayed)
+                && fault.period.contains(&own.end)
+                && story.script.setup.recipe == Recipe::Beside
+                && story.source.is_rule();
             is_live
                 || misses_end
+                || is_revived
                 || (is_open_ended
                     && firing.start < fault.period.end + story.recovery() + RESOLVE_TIMEOUT)
         })
     };
-    // A slow clock makes Alertmanager ignore a rule's resolve until it is resent.
-    let is_slow = matches!(story.script.setup.skew, Skew::Behind(_));
-    let lingers =
-        |it: &Source| is_slow && it.is_rule() && firing.end <= it.firings[0].end + story.recovery();
-    story.source.role == Role::Target && inhibitors(story).any(|it| shifts(it) || lingers(it))
+    story.source.role == Role::Target && inhibitors(story).any(shifts)
 }
 
 /// Returns true if an inhibitor's rule has gone silent where tocsin cannot see that it has ended.
