@@ -153,7 +153,7 @@ async fn a_replica_gets_an_event_when_the_only_one_that_has_it_stops_or_restarts
         let now = (rig.clock)();
         let event = alert("once", now, now + SECOND * 300);
         rig.push(vec![Alert { timeout: true, generator_url: Arc::from(""), ..event }]);
-        wait(1).await;
+        wait(15).await;
         rig.discover(&[(1, &["am", "new"])]).await;
         wait(5).await;
         assert_eq!(rig.network.has_ends("new"), [true], "a copy");
@@ -165,7 +165,7 @@ async fn a_replica_gets_an_event_when_the_only_one_that_has_it_stops_or_restarts
             rig.network.set("am", Behavior::Down);
         }
         // An unreachable one may still page, so the event waits until just before its timeout.
-        wait(if restarts { 60 } else { 290 }).await;
+        wait(if restarts { 60 } else { 276 }).await;
         assert_eq!(rig.network.has_ends("new"), [true, false], "restarts: {restarts}");
     }
 }
