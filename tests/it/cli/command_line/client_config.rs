@@ -106,7 +106,6 @@ impl Server {
             // The server's verdict is "unknown", because it is not a shadow. An error would be 2.
             ("compare", "", 3),
             ("alert expire", "Disk", 0),
-            ("alert-on-failure", "Job -- true", 0),
         ] {
             check(command, arguments, code).await;
         }
@@ -120,6 +119,7 @@ impl Server {
         check("audit", &format!("{urls} --http.config.file=client.yml"), 0).await;
         // No rule engine has pushed.
         assert!(check("check", "", 1).await.starts_with("NOT PROTECTED"));
+        check("alert-on-failure", "Job -- true", 0).await;
         let id = check("silence update", &format!("-q -d 2h {}", id.trim()), 0).await;
         check("silence expire", id.trim(), 0).await;
         assert_eq!(untested, BTreeSet::new());
