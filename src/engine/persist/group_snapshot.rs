@@ -133,7 +133,8 @@ fn read_group(
         Err((route_key, route_id, mut options)) => {
             // Before version 13, only the key shows that the route was local.
             if version <= v12::VERSION
-                && let Some(name) = local_key.as_ref().and(plan.options().local_name.as_ref())
+                && local_key.is_some()
+                && let Some(name) = &plan.options().local_name
             {
                 Arc::make_mut(&mut options).role = Role::Local(Arc::clone(name));
             }
