@@ -12,5 +12,6 @@ pub(super) mod limits;
 pub(super) mod origin;
 pub(crate) mod restart_grace;
 pub(super) mod rule_engines;
+mod screening;
 mod shares;
 pub(super) mod timeout_grace;
