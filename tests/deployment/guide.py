@@ -23,7 +23,8 @@ def functions(page: str) -> str:
     """The section "2. Configure the backup" becomes `guide_configure_the_backup`. It includes its subsections."""
     script = ""
     sections = page.split("\n## ")[1:]
-    for section in sections + [part for section in sections for part in section.split("\n### ")[1:]]:
+    subsections = [part for section in sections for part in section.split("\n### ")[1:]]
+    for section in sections + subsections:
         name = re.sub(r"\W", "_", section.splitlines()[0].lstrip("0123456789. ").lower())
         blocks = re.findall(r"^```(\w+)\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
         if blocks:

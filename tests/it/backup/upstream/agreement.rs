@@ -4,11 +4,12 @@
 //! Each silence is for a job of its own, so two for one job are a duplicate.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use super::{active_silences, alertmanager_yml, backup, silence};
 use crate::harness::{Alertmanager, Api, DEADLINE, Release, Sink, Tocsin, ago, full};
