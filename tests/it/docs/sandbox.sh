@@ -503,9 +503,9 @@ before_rotation() {
   password=old
   with_alertmanagers
   with_hash 'basic_auth_users: {prometheus: HASH}' $password >alertmanager-web.yml
-  save /etc/prometheus/alertmanager.password $password
   with_forwarder 'alertmanager-0:9093, alertmanager-1:9093'
-  echo '      basic_auth: {username: prometheus, password_file: /etc/prometheus/alertmanager.password}' >>/etc/tocsin/prometheus.yml
+  save /etc/tocsin/alertmanager.password $password
+  echo '      basic_auth: {username: prometheus, password_file: /etc/tocsin/alertmanager.password}' >>/etc/tocsin/prometheus.yml
   curl --fail -X POST localhost:9095/-/reload
   tocsin alert add Before --end=+1h
   retry shows prometheus:old@alertmanager-1:9093/api/v2/alerts Before
