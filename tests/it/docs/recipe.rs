@@ -73,7 +73,6 @@ fn every_example_has_the_flags_of_the_permanent_recipe() {
 fn every_recipe_has_a_short_timeout_and_no_grace() {
     let entry = Regex::new(r#"targets: \["[\w.]+:9095"\].*\n +timeout: 2s"#).expect("a regex");
     for file in [
-        "docs/notifier/README.md#forward-for-prometheus",
         "docs/backup/README.md",
         "docs/install.md",
         "examples/compose/prometheus/prometheus.yml",

@@ -116,6 +116,7 @@ async fn the_trial_and_the_rehearsal_work() {
 async fn every_deployment_works() {
     let sections = [
         "docs/setup.md#5-send-prometheuss-alerts",
+        "docs/backup/README.md#5-add-tocsin-to-prometheus",
         "docs/notifier/README.md#forward-for-prometheus",
         "docs/backup/other-setups.md#list-the-alertmanagers-yourself",
         "docs/backup/other-setups.md#alertmanagers-with-a-password",
