@@ -56,8 +56,10 @@ impl Story<'_> {
         let times = [window.start, window.start + self.script.setup.peer_wait()];
         let is_open = window.start < self.script.ending
             && times.iter().any(|at| self.received.is_open_at(*at));
-        let own =
-            is_open.then_some(window.start).or_else(|| Some(self.received.page_in(&window)?.at));
+        // So may the retry of an earlier flush, while this firing lasts.
+        let retry = self.received.pages().find(|it| self.firings[index].contains(&it.at));
+        let pages = self.received.page_in(&window).into_iter().chain(retry).map(|it| it.at);
+        let own = is_open.then_some(window.start).or_else(|| pages.min());
         if self.receiver != Receiver::Pager || self.script.setup.own != Own::Backup {
             return own;
         }
