@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::checker::{Finding, GRACE, Harm, Receiver, Story};
+use super::checker::{Finding, GRACE, Harm, RESEND_TIME, Receiver, Story};
 use super::script::{Kind, RESOLVE_TIMEOUT, Role, Source, VALIDITY};
 use super::setup::{Own, Recipe};
 use crate::engine::tests::world::{Condition, Disturbance, Episode, MINUTE, Part, Skew};
@@ -19,13 +19,15 @@ pub(super) enum Cause {
     BetweenFlushes,
     ShiftedMute,
     GraceMutes,
+    LateInhibitor,
+    Twins,
     OtherSender,
     StaleFlush,
     FlakyLink,
 }
 
 /// Each with the words that begin its entry.
-const CAUSES: [(Cause, &str); 12] = [
+const CAUSES: [(Cause, &str); 14] = [
     (Cause::BrokenPager, "Alertmanager accepts the alert, but pages no one"),
     (Cause::LostLog, "Alertmanager loses its notification log"),
     (Cause::MutedResolve, "The alert ends while Alertmanager mutes it"),
@@ -35,6 +37,8 @@ const CAUSES: [(Cause, &str); 12] = [
     (Cause::BetweenFlushes, "An alert starts and ends between two flushes"),
     (Cause::ShiftedMute, "An outage shifts an alert"),
     (Cause::GraceMutes, "The grace keeps an inhibitor firing"),
+    (Cause::LateInhibitor, "A late alert inhibits another sender's alerts"),
+    (Cause::Twins, "Each Prometheus replica has its own tocsin"),
     (Cause::OtherSender, "Alertmanager is recovering from a fault"),
     (Cause::StaleFlush, "A replica sends a resolve after waiting for its turn"),
     (Cause::FlakyLink, "Only some requests get through in time"),
@@ -48,12 +52,21 @@ impl Cause {
     /// Otherwise a lost page is excused only if direct pushes lose it too.
     fn may_spare_direct_pushes(self, story: &Story<'_>, firing: &Range<u64>) -> bool {
         match self {
-            Self::TocsinDown | Self::ShiftedMute | Self::GraceMutes => true,
+            Self::TocsinDown | Self::ShiftedMute | Self::GraceMutes | Self::LateInhibitor => true,
             // A few seconds decide whether it meets its flush.
-            Self::ShortWithBackup => firing.end - firing.start <= MINUTE,
+            Self::ShortWithBackup => {
+                firing.end - firing.start <= MINUTE || fits_between_flushes(story, firing)
+            }
+            // A resent event begins the group, which direct pushes leave to this alert.
+            Self::DirectPath => {
+                story.group().any(|it| !it.is_rule() && it.firings[0].start < firing.start)
+                    && ends_before_a_flush(story, firing)
+            }
             // The pager has lost an earlier resolve, or has broken while the page was delayed.
             Self::BrokenPager => {
-                firing.start >= story.script.ending || delays_into_broken_pager(story, firing)
+                firing.start >= story.script.ending
+                    || delays_into_broken_pager(story, firing)
+                    || is_broken_throughout(story, firing)
             }
             _ => false,
         }
@@ -116,6 +129,29 @@ impl Cause {
             Self::BetweenFlushes => is_page && may_miss_flushes(story, firing),
             Self::ShiftedMute => is_page && has_shifted_mute(story, firing),
             Self::GraceMutes => is_page && source.role == Role::Target && grace_may_mute(story),
+            Self::LateInhibitor => {
+                // Only the first tocsin of a pair gets the events, and both get the rules.
+                let is_late = |it: &Source| {
+                    it.is_rule()
+                        && story
+                            .faults(it.firings[0].start, it.firings[0].end + MINUTE)
+                            .next()
+                            .is_some()
+                };
+                is_page
+                    && setup.recipe == Recipe::Pair
+                    && source.role == Role::Target
+                    && !source.is_rule()
+                    && inhibitors(story).any(is_late)
+            }
+            Self::Twins => {
+                // Each ends its late alert at another time.
+                *harm == Harm::Reopened
+                    && setup.recipe == Recipe::Pair
+                    && source.is_rule()
+                    && source.role == Role::Target
+                    && story.faults(firing.start, firing.end).next().is_some()
+            }
             Self::FlakyLink => {
                 let recent = story.faults(at.saturating_sub(VALIDITY + story.recovery()), *at);
                 let links =
@@ -145,6 +181,20 @@ fn delays_into_broken_pager(story: &Story<'_>, firing: &Range<u64>) -> bool {
     let is_pager = |it: &Episode| it.disturbance.part() == Part::Pager;
     let mut delays = story.faults(firing.start, firing.end).filter(|it| !is_pager(it));
     delays.any(|it| story.faults(it.period.end, it.period.end + story.recovery()).any(is_pager))
+}
+
+/// Direct pushes then page only if a slow clock hides their resolve.
+fn is_broken_throughout(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let first_flush = firing.start + story.script.setup.group_wait;
+    story.faults(first_flush, first_flush).any(|it| {
+        it.disturbance.part() == Part::Pager && it.replica.is_none() && it.period.end >= firing.end
+    })
+}
+
+/// Returns true if less than `group_interval` of the firing is left after a fault and a resend.
+fn ends_before_a_flush(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let back_at = story.faults(firing.start, firing.end).map(|it| it.period.end).max();
+    back_at.is_some_and(|at| firing.end < at + RESEND_TIME + story.script.setup.group_interval)
 }
 
 /// A replica that is killed gets its log back only from a peer that has kept running.
@@ -191,16 +241,24 @@ fn ends_muted(story: &Story<'_>, source: &Source) -> bool {
     })
 }
 
-/// Returns true if a fault has moved the flushes of a group that exists, or the turn of a replica, so that
-/// none need fall within this firing.
-fn may_miss_flushes(story: &Story<'_>, firing: &Range<u64>) -> bool {
-    let (setup, unmuted_at) = match story.source.role {
-        Role::Silenced { until } => (&story.script.setup, until.max(firing.start)),
-        _ => (&story.script.setup, firing.start),
-    };
-    let length = firing.end.saturating_sub(unmuted_at);
+fn unmuted_at(story: &Story<'_>, firing: &Range<u64>) -> u64 {
+    match story.source.role {
+        Role::Silenced { until } => until.max(firing.start),
+        _ => firing.start,
+    }
+}
+
+/// Returns true if no flush of its group, or no turn of a replica, need fall within this firing.
+fn fits_between_flushes(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let (setup, unmuted_at) = (&story.script.setup, unmuted_at(story, firing));
     let has_begun = |it: &Source| it.firings[0].start < unmuted_at;
     let wait = if story.group().any(has_begun) { setup.group_interval } else { setup.group_wait };
+    firing.end.saturating_sub(unmuted_at) <= wait + setup.peer_wait()
+}
+
+/// Returns true if a fault has moved those flushes.
+fn may_miss_flushes(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let (setup, unmuted_at) = (&story.script.setup, unmuted_at(story, firing));
     // tocsin delivers it late only if it has seen every replica fail.
     let is_unseen = |it: &Episode| {
         it.replica.is_some()
@@ -212,7 +270,7 @@ fn may_miss_flushes(story: &Story<'_>, firing: &Range<u64>) -> bool {
     };
     let mut faults = story.faults(0, firing.end).peekable();
     let is_moved = faults.peek().is_some() || matches!(setup.skew, Skew::Behind(_));
-    length <= wait + setup.peer_wait() && is_moved && faults.all(is_unseen)
+    fits_between_flushes(story, firing) && is_moved && faults.all(is_unseen)
 }
 
 /// Returns true if a fault delays the alert into a mute, or an inhibitor's end beyond the alert's.

@@ -17,7 +17,7 @@ use crate::engine::tests::world::{Disturbance, MINUTE};
 /// How long tocsin may take to find that a fault has ended.
 const RECONNECT: u64 = 35;
 /// Within this time, Prometheus resends what fires.
-const RESEND_TIME: u64 = 150;
+pub(super) const RESEND_TIME: u64 = 150;
 pub(super) const GRACE: u64 = 15 * MINUTE;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
