@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Alert, AlertId, LabelSet, Timestamp};
+use crate::engine::store::alerts::StoredAlert;
+use crate::model::{Alert, AlertId, Change, LabelSet, Timestamp};
 
 /// Snapshots store it, so its fields are part of the journal format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,6 +82,11 @@ impl Ended {
 
     pub(crate) fn get(&self, id: AlertId) -> Option<&EndedFiring> {
         self.all.get(&id)
+    }
+
+    /// For an alert that has ended: returns true if its sender has resolved it, or moved an event's end forward.
+    pub(super) fn is_by_sender(&self, stored: &StoredAlert) -> bool {
+        stored.phase == Change::Resolved || (stored.is_event() && self.all.contains_key(&stored.id))
     }
 
     pub(crate) fn bytes(&self) -> usize {

@@ -84,7 +84,7 @@ impl Ledger {
                     lost.extend((until <= now).then_some(stored.id))
                 }
                 _ if progress.is_lost() => {
-                    if may_resolve(now, to, stored, timeouts) {
+                    if self.ended.is_by_sender(stored) || may_resolve(now, to, stored, timeouts) {
                         state.progress_mut(slot).set_resolve_due(true);
                     }
                 }
@@ -250,6 +250,8 @@ impl Ledger {
         kind: Resolve,
         is_for_tocsin: bool,
     ) -> Accepted {
+        let is_senders_own = kind == Resolve::Invented && self.ended.is_by_sender(stored);
+        let kind = if is_senders_own { Resolve::Resent } else { kind };
         let (mut alert, timing) =
             (Arc::clone(&stored.alert), Timing::Resolve(kind, self.firing_end(stored)));
         let is_last_word = stored.is_event() || kind == Resolve::Repeated;
@@ -272,12 +274,8 @@ impl Ledger {
     }
 }
 
-/// Returns true if a replica that has lost the alert can be sent a resolve.
+/// Returns true if a replica that has lost the alert can be sent a resolve for its timeout.
 fn may_resolve(now: Timestamp, to: &Contact, stored: &StoredAlert, timeouts: &Timeouts) -> bool {
-    if stored.phase == Change::Resolved {
-        return true;
-    }
-
     // A restarted Alertmanager does not list another sender's alert until that is resent.
     let is_listed = stored.is_only_path
         || to.serving_since <= stored.alert.updated_at

@@ -7,7 +7,7 @@
 //! |---|---|---|---|
 //! | `Restart` | The resolves that share a group with an alert that it has lost | It has accepted or rejected those | 15m |
 //! | `OtherSenders` | Events' resolves from before the restart, and restored ones unless tocsin is the only path | Those senders have resent | 2m30s |
-//! | `Return` | Like `Restart`, for the alerts that it has missed | Likewise | 25s after the return |
+//! | `Return` | Like `Restart`, for the alerts that it has missed | Likewise | 25s after the return, or after an inhibitor's end |
 //! | `UnknownProcess` | All resolves | Its status is read | 25s: see `src/forward/identity.rs` |
 //! | `Backlog` | Resolves that are later than a pending firing | That one is sent | 25s after the resolve |
 //! | `LateFiring` | The resolve of a late firing | It has had the firing for a flush: see `late` | |

@@ -34,9 +34,15 @@ impl Passage<'_> {
             .gate
             .awaits(now)
             .filter(|it| self.ledger.lacks_group(self.index, stored) && !is_released(*it)))
-        .or(self.shut)
+        .or(self.shut.filter(|it| *it != GateReason::Return || !self.mutes_too_long(stored)))
         .or_else(|| is_stale.then_some(GateReason::OtherSenders))
         .or_else(|| overtakes.then_some(GateReason::Backlog))
+    }
+
+    /// An Alertmanager that times out may still apply each request, and then mutes this inhibitor's targets.
+    fn mutes_too_long(&self, resolve: &StoredAlert) -> bool {
+        let routing = self.ledger.routing(self.ledger.destinations[self.index].destination.set);
+        self.now >= resolve.resolved_at() + MAX_HOLD && routing.is_inhibitor(&resolve.alert.labels)
     }
 
     /// Returns true if the replica has long had a firing whose resolve a peer has accepted.
