@@ -217,7 +217,11 @@ impl Confirmer {
             || before.len() != self.routings.len()
             || !before.iter().zip(&self.routings).all(is_same);
 
-        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
+        let pagers = PagerRouting {
+            paging: &self.paging,
+            entries: &self.routings,
+            has_backup: self.stored.is_some(),
+        };
         for entry in self.entries.values_mut() {
             entry.apply_logs(self.clock, pagers, is_reloaded, &mut self.stale_guard);
         }
@@ -287,7 +291,11 @@ impl Confirmer {
     /// Decides which alerts are overdue.
     pub fn decide(&mut self) -> Decision {
         let mut decision = Decision::default();
-        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
+        let pagers = PagerRouting {
+            paging: &self.paging,
+            entries: &self.routings,
+            has_backup: self.stored.is_some(),
+        };
         for entry in self.entries.values_mut() {
             entry.decide(Purpose::Paging, self.clock, pagers, &mut decision);
         }
@@ -302,7 +310,11 @@ impl Confirmer {
     /// Ends the round with the states at integrations that are not pagers. It has no inputs for the engine.
     pub fn decide_views(&mut self) -> Decision {
         let mut decision = Decision::default();
-        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
+        let pagers = PagerRouting {
+            paging: &self.paging,
+            entries: &self.routings,
+            has_backup: self.stored.is_some(),
+        };
         for entry in self.entries.values_mut() {
             entry.decide(Purpose::Views, self.clock, pagers, &mut decision);
             entry.sources.values_mut().for_each(|source| source.planner.end());

@@ -245,8 +245,12 @@ impl ExpectedDelivery {
         &mut self,
         labels: &LabelSet,
         health: Option<&IntegrationHealth>,
+        has_backup: bool,
         round: &Round<'_>,
     ) {
+        let is_broken = health.is_some_and(IntegrationHealth::is_certainly_failing_pager);
+        self.evidence.set_pager_failing(has_backup && is_broken);
+
         if let Some(health) = round.basis.counted(health).flatten() {
             self.count(health, round);
         }

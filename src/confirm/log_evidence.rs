@@ -10,6 +10,9 @@
 //! is *outdated* by a pause that is longer than the alert's deadline (7m30s by default), and tocsin
 //! pages the backup at 12:07:30.
 //!
+//! With a backup, such an entry also confirms nothing while its pager is certainly failing. Alertmanager
+//! may then have a change to send, such as the resolve, and no log can show whether the incident is open.
+//!
 //! Of all log entries of the integration that have listed the alert, the newest one decides.
 //! [`MentionKind`] has the exact conditions.
 //!
@@ -29,6 +32,8 @@ pub(super) struct LogMention {
     pub(super) url: Arc<str>,
     pub(super) at: Timestamp,
     pub(super) kind: MentionKind,
+    /// Whether the alert has ended since, and fired again.
+    pub(super) is_before_pause: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,6 +47,7 @@ pub(super) enum MentionKind {
     /// - It is still its group's current entry ([`LogEvidence::drop_if_replaced`]).
     /// - It is younger than `repeat_interval` plus a deadline ([`LogEvidence::confirmation`]).
     /// - It is not [`Self::Outdated`].
+    /// - It belongs to this firing, or its pager is not failing ([`LogEvidence::set_pager_failing`]).
     Earlier,
     /// As `Earlier`, but the alert had ended for longer than a deadline in between
     /// ([`is_outdated`]), at every replica of its rule engine ([`LogEvidence::check_replicas`]). The
@@ -84,6 +90,7 @@ pub(super) struct LogEvidence {
     is_seen: bool,
     /// Whether an earlier firing already found `newest` outdated.
     was_outdated: bool,
+    is_pager_failing: bool,
 }
 
 impl LogEvidence {
@@ -127,6 +134,7 @@ impl LogEvidence {
         let newest = self.newest.as_ref()?;
         match newest.kind {
             MentionKind::Notified => Some(newest),
+            MentionKind::Earlier if self.is_distrusted() => None,
             MentionKind::Earlier if now < newest.at + max_age => Some(newest),
             MentionKind::Earlier | MentionKind::Outdated | MentionKind::Resolved => None,
         }
@@ -168,7 +176,7 @@ impl LogEvidence {
     pub(super) fn for_next_firing(&self) -> Self {
         match self.kind() {
             Some(MentionKind::Outdated) => {
-                Self { newest: self.newest.clone(), is_seen: false, was_outdated: true }
+                Self { newest: self.newest.clone(), was_outdated: true, ..Self::default() }
             }
             _ => Self::default(),
         }
@@ -176,7 +184,17 @@ impl LogEvidence {
 
     /// Returns true if Alertmanager takes the firing for one that it has already notified.
     pub(super) fn is_taken_for_repeat(&self) -> bool {
-        self.kind() == Some(MentionKind::Outdated)
+        self.kind() == Some(MentionKind::Outdated) || self.is_distrusted()
+    }
+
+    pub(super) fn set_pager_failing(&mut self, is_failing: bool) {
+        self.is_pager_failing = is_failing;
+    }
+
+    fn is_distrusted(&self) -> bool {
+        let is_earlier_firings =
+            |it: &LogMention| it.kind == MentionKind::Earlier && it.is_before_pause;
+        self.is_pager_failing && self.newest.as_ref().is_some_and(is_earlier_firings)
     }
 
     fn kind(&self) -> Option<MentionKind> {

@@ -43,6 +43,7 @@ pub(super) struct Routing {
 pub(super) struct PagerRouting<'a> {
     pub(super) paging: &'a Paging,
     pub(super) entries: &'a [Routing],
+    pub(super) has_backup: bool,
 }
 
 impl PagerRouting<'_> {

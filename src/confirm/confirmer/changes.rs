@@ -63,7 +63,11 @@ impl Confirmer {
     fn evidence_changes(&self) -> Option<EvidenceChanges> {
         let StoredReads { copies, stale_guard } = self.stored.as_ref()?;
         let firings = self.entries.values().flat_map(|entry| entry.alerts.values());
-        let pagers = PagerRouting { paging: &self.paging, entries: &self.routings };
+        let pagers = PagerRouting {
+            paging: &self.paging,
+            entries: &self.routings,
+            has_backup: self.stored.is_some(),
+        };
 
         let mut changes = EvidenceChanges {
             copies: (*copies != self.configs.copies).then(|| self.configs.copies.clone()),

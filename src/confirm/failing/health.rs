@@ -106,6 +106,10 @@ impl IntegrationHealth {
         self.failing.is_some()
     }
 
+    pub(in crate::confirm) fn is_certainly_failing_pager(&self) -> bool {
+        self.is_pager && self.failing.as_ref().is_some_and(|failing| !failing.is_uncertain)
+    }
+
     /// Returns true if the pager is suspect only for an unfinished notification, which has not
     /// failed yet.
     pub(in crate::confirm) const fn is_only_stalled(&self) -> bool {

@@ -33,7 +33,12 @@ impl ForwardedFiring {
     ) {
         self.purpose = None;
         for delivery in &mut self.deliveries {
-            delivery.prepare(&self.labels, health.of(delivery.expected.integration()), round);
+            delivery.prepare(
+                &self.labels,
+                health.of(delivery.expected.integration()),
+                pagers.has_backup,
+                round,
+            );
             if !delivery.is_asking {
                 continue;
             }

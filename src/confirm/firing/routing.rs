@@ -116,7 +116,12 @@ impl ForwardedFiring {
         for delivery in &mut self.deliveries {
             let labels = &self.forwarded.alert.labels;
             if pagers.role(&delivery.expected.subject, labels) == Role::Pager {
-                let mention = LogMention { url: Arc::clone(&url), at, kind: MentionKind::Notified };
+                let mention = LogMention {
+                    url: Arc::clone(&url),
+                    at,
+                    kind: MentionKind::Notified,
+                    is_before_pause: false,
+                };
                 delivery.observe(mention, true, accepted_at, round);
             }
         }

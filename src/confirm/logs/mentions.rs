@@ -152,7 +152,8 @@ fn observe(
         kind = MentionKind::Outdated;
     }
 
-    let mention = LogMention { url: Arc::clone(&read.url), at: read.entry.timestamp, kind };
+    let mention =
+        LogMention { url: Arc::clone(&read.url), at: read.entry.timestamp, kind, is_before_pause };
     delivery.observe(mention, read.is_current, accepted_at, round);
     delivery.is_confirmed(round)
 }
