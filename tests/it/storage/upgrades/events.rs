@@ -50,6 +50,9 @@ fn the_alertmanager_gets_the_pending_alerts_and_no_old_one() {
         // 0.8.0 took an alert that was pushed twice for a rule engine's.
         if fixture.release != "ca7bdf7d" {
             pending.insert(1, "OldPendingTwice");
+        }
+        // A replay of its last records finds the event again.
+        if (fixture.release, fixture.ending) != ("ca7bdf7d", "clean") {
             accepted.push("AcceptedTwice");
         }
         assert_eq!(due(&mut running, Refill::Nothing), pending);
