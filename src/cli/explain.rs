@@ -215,9 +215,9 @@ fn earlier(response: &Explanation) -> Vec<String> {
         let receivers = firing.receivers.join(", ");
         let [to, first] = [&firing.to, &firing.first_page_at]
             .map(|at| format_local(at.as_deref().unwrap_or_default()));
+        let answer = firing.answer.as_ref().map(|it| it.name.to_uppercase()).unwrap_or_default();
         let pages = match (&firing.outcome, pages) {
-            (Some(outcome), _) => outcome_name(outcome),
-            (None, 0) => "no new page recorded".to_owned(),
+            (Some(_), _) | (None, 0) => answer,
             (None, 1) => format!("paged {receivers} at {first}"),
             (None, count) => format!("paged {receivers} {count} times, first at {first}"),
         };

@@ -1,5 +1,6 @@
 //! `tocsin report`: the totals for an on-call review, as text, Markdown or JSON.
 
+use std::cmp::Reverse;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use super::terminal::Screen;
 use super::time::{Since, parse_since, parse_time};
 use crate::history::Zone;
 use crate::model::{self, PageOutcome, format_duration, printable, printable_line};
-use crate::views::report::response::{self, Named, NamedFirings, Outage, PagedRow, Pair, Problem};
+use crate::views::report::response::{self, Named, NamedFirings, PagedRow, Pair, Problem};
 
 const CHAT_COUNTS: &str = "Messages to chat count as pages. --receiver selects one pager.";
 
@@ -116,7 +117,6 @@ impl Layout<'_> {
             let (from, to) = (self.quote(&row.from), self.quote(&row.to));
             counts(format!("{from} to {to}, {}", row.when), row.count)
         });
-        let outages = report.outages.iter().map(|row| self.outage(row)).collect();
         let [first, second] = self.missed();
 
         let sections = [
@@ -125,11 +125,8 @@ impl Layout<'_> {
             first,
             second,
             self.not_forwarded(),
-            self.table(
-                &["Outage", "Lasted", "Alertmanager", "Error"],
-                outages,
-                report.more.outages,
-            ),
+            self.forwarded_late(),
+            self.outages(),
             self.figures(["Total", "This period"], self.totals(), 0),
             self.notes(),
             self.figures(["Receiver", "Pages"], named(&pages.receivers), more.receivers),
@@ -202,8 +199,10 @@ impl Layout<'_> {
     /// In text, a row's reason is below it.
     fn paged(self, rows: &[PagedRow], more: usize) -> String {
         let cells = rows.iter().map(|row| {
-            let (firings, outcome) =
-                (row.firings.to_string(), outcome_label(row.outcome.outcome.name()));
+            let late = row.answer.as_ref().filter(|it| it.late_seconds.is_some());
+            let outcome = late
+                .map_or_else(|| outcome_label(row.outcome.outcome.name()), |it| it.name.clone());
+            let firings = row.firings.to_string();
             let mut cells =
                 vec![self.quote(&row.alertname), firings, self.time(&row.last_at), outcome];
             if self.is_markdown {
@@ -223,15 +222,41 @@ impl Layout<'_> {
         lines.concat() + &self.more(more)
     }
 
-    fn outage(self, outage: &Outage) -> Vec<String> {
+    fn forwarded_late(self) -> String {
+        let rows = self.report.forwarded_late.iter().map(|row| {
+            let (name, firings) = (self.quote(&row.alertname), row.firings.to_string());
+            vec![name, firings, self.time(&row.last_at), seconds(row.late_seconds)]
+        });
+        let headings = ["Forwarded late", "Firings", "Last", "Late by"];
+        self.table(&headings, rows.collect(), self.report.more.forwarded_late)
+    }
+
+    /// Those of the Alertmanagers and of the pagers, newest first.
+    fn outages(self) -> String {
+        let alertmanagers = self.report.outages.iter().map(|row| {
+            let open = if row.ongoing { "ongoing" } else { "until it was removed" };
+            let name = self.alerts(&row.alertmanager, 1 + row.others.len());
+            (&row.since, &row.until, open, name, self.quote(&row.error))
+        });
+        let pagers = self.report.pager_outages.iter().map(|row| {
+            let error = format!("Alertmanager's requests failed. Firings: {}", row.firings);
+            (&row.since, &row.until, "no page since", self.quote(&row.pager), error)
+        });
+        let mut all = Vec::from_iter(alertmanagers.chain(pagers));
+        all.sort_by_key(|(since, ..)| Reverse(*since));
+
         let parse = |at: &String| model::Timestamp::parse(at).ok();
-        let lasted = match parse(&outage.since).zip(outage.until.as_ref().and_then(parse)) {
-            Some((since, until)) => seconds(until.since(since).as_secs()),
-            None if outage.ongoing => "ongoing".to_owned(),
-            None => "until it was removed".to_owned(),
+        let rows = all.into_iter().map(|(since, until, open, name, error)| {
+            let period = parse(since).zip(until.as_ref().and_then(parse));
+            let lasted = period.map(|(since, until)| seconds(until.since(since).as_secs()));
+            vec![self.time(since), lasted.unwrap_or_else(|| open.to_owned()), name, error]
+        });
+        let what = if self.report.pager_outages.is_empty() {
+            "Alertmanager"
+        } else {
+            "Alertmanager or pager"
         };
-        let (name, error) = (self.quote(&outage.alertmanager), self.quote(&outage.error));
-        vec![self.time(&outage.since), lasted, name, error]
+        self.table(&["Outage", "Lasted", what, "Error"], rows.collect(), self.report.more.outages)
     }
 
     fn problem(self, problem: &Problem) -> Vec<String> {
@@ -357,7 +382,9 @@ fn why(row: &PagedRow) -> Option<String> {
     let is_paged = matches!(row.outcome.outcome, PageOutcome::Paged | PageOutcome::ProbablyPaged);
     let others = if row.firings > 1 { " and others" } else { "" };
     let alert = row.examples.first().map(|it| format!("{}{others}: ", labels(&it.labels)));
-    (!is_paged).then(|| alert.unwrap_or_default() + &row.outcome.reason)
+    let author = row.silenced_by.as_ref().map(|name| format!(" {name} created it."));
+    (!is_paged)
+        .then(|| alert.unwrap_or_default() + &row.outcome.reason + &author.unwrap_or_default())
 }
 
 /// Turns `backup_paged` into `Backup paged`.

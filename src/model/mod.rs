@@ -100,10 +100,11 @@ pub use self::outcome::facts::{
     AtBackup, BackupCause, FiringFacts, FiringPhase, Hold, LostEvidence, Obstacle, PageEvidence,
     PageRoute, PageStage, PagerFacts,
 };
-pub use self::outcome::judge::{PageOutcome, PageReason};
+pub use self::outcome::judge::{Judgment, PageOutcome, PageReason};
 pub use self::outcome::loss::PageLoss;
 pub use self::outcome::pages_missed::PagesMissed;
 pub use self::outcome::progress::Progress;
+pub use self::outcome::record::{Answer, AtReceivers, FiringRecord, Forwarding, LATE_AFTER};
 pub use self::outcome::words::{WordedOutcome, utc};
 pub use self::percent::{hex, percent_encode, query_escape};
 pub use self::printable::{clip, printable, printable_line, truncate_for_display};

@@ -1,7 +1,7 @@
 //! The firing alerts, indexed for the web UI's queries. Each alert has a state, its groups and
 //! exactly one display row.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -16,7 +16,8 @@ use crate::engine::{
     Withheld, muted_in_all,
 };
 use crate::model::{
-    Alert, AlertId, Confirmation, ConfirmationState, LabelSet, Silence, Timestamp, UpstreamMute,
+    Alert, AlertId, AtReceivers, Confirmation, ConfirmationState, FiringRecord, Judgment, LabelSet,
+    Silence, Timestamp, UpstreamMute,
 };
 use crate::views::explain::GroupMute;
 
@@ -184,10 +185,24 @@ pub(super) struct AlertTable {
     muted: Vec<Option<Arc<GroupMute>>>,
     /// The groups of each alert, in alert order.
     memberships: Vec<Membership>,
+    /// The alerts that local routes have notified of. Empty unless their pagers are seen too.
+    notified: HashSet<AlertId>,
     responses: ResponseCache,
 }
 
 impl AlertTable {
+    /// The alert's outcome at its pagers, if that is the headline.
+    pub(super) fn leading_page(&self, index: usize) -> Option<Judgment<'_>> {
+        let alert = &self.live.alerts[index];
+        let own = match self.live.has_both_paths() {
+            true if self.notified.contains(&alert.id) => AtReceivers::Notified(Vec::new()),
+            true => AtReceivers::Pending,
+            false => AtReceivers::Absent,
+        };
+        FiringRecord { facts: alert.facts.as_deref(), own, ..FiringRecord::default() }
+            .leading_page()
+    }
+
     /// Builds the table, reusing from `before` what depends only on an alert's labels.
     pub(super) fn new(
         source: Arc<StatusView>,
@@ -259,6 +274,11 @@ impl AlertTable {
             facets,
             muted,
             memberships,
+            notified: if live.has_outcomes && live.has_both_paths() {
+                live.notified()
+            } else {
+                HashSet::new()
+            },
             responses: ResponseCache::default(),
             departed: Vec::new(),
             source,

@@ -105,8 +105,8 @@ fn parse_search(
 ) -> Result<Search, Box<Response>> {
     let text =
         |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
-    // With outcomes, other entries show what became of these firings.
-    let lists_unforwarded = live.forwards && !live.has_outcomes;
+    // Where every page is Alertmanager's or the backup's, other entries show these firings.
+    let lists_unforwarded = live.has_both_paths() || (live.forwards && !live.has_outcomes);
 
     Ok(Search {
         labels: filter(query, mode)?,
@@ -116,7 +116,7 @@ fn parse_search(
         with_firings: query.boolean("firings", false),
         only_failures: query.boolean("failures", false),
         unforwarded_at: lists_unforwarded.then(clock::now),
-        pending: if lists_unforwarded { live.pending_hashes() } else { HashSet::new() },
+        pending: if live.forwards { live.pending_hashes() } else { HashSet::new() },
         since: time(query, "since")?,
         until: time(query, "at")?,
         limit: number(query, "limit")?,
@@ -220,6 +220,7 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
         ("deliveredAt", json!(entry.delivered_at.map(Timestamp::to_rfc3339_millis))),
         ("durationMillis", json!(entry.duration_millis)),
         ("lastError", json!(entry.last_error)),
+        ("answer", json!(entry.answer)),
         ("failure", json!(entry.failure)),
         ("escalation", json!(entry.escalation)),
         ("alertmanager", json!(entry.alertmanager)),

@@ -13,8 +13,8 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
 use crate::check::CheckHandle;
 use crate::daemon::{Handle, JobStatus, Queues};
-use crate::engine::PendingChange;
-use crate::model::{Change, MatcherMode, Timestamp, printable_line};
+use crate::engine::{PendingChange, StatusView};
+use crate::model::{Change, MatcherMode, Timestamp, printable_line, truncate_for_display};
 use crate::net::blocking::run_blocking;
 use crate::views::explain::{RelabelDrop, RelabelDrops};
 
@@ -101,7 +101,11 @@ pub(crate) struct QueuesData {
 pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<&str>) -> Response {
     let data = QueuesData { queues: daemon.queues().await, relabel_drops: drops.list() };
     let mut body = json!({ "status": "success", "data": data });
-    body["data"]["expectedAlerts"] = daemon.jobs().await.iter().map(job_json).collect();
+    let jobs = daemon.jobs().await;
+    let has_failure = jobs.iter().any(|job| job.has_failed == Some(true));
+    let live = if has_failure { daemon.live().await } else { None };
+    body["data"]["expectedAlerts"] =
+        run_blocking(|| jobs.iter().map(|job| job_json(job, live.as_deref())).collect());
 
     // This scans the store, which a health check should not pay for.
     if Query::new(query).boolean("pending", false) {
@@ -117,22 +121,29 @@ pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<
     response::json(StatusCode::OK, format!("{body}\n"))
 }
 
-fn job_json(job: &JobStatus) -> Value {
+fn job_json(job: &JobStatus, live: Option<&StatusView>) -> Value {
+    let firing =
+        live.filter(|_| job.has_failed == Some(true)).into_iter().flat_map(|it| &it.alerts);
+    let own = firing.map(|it| &it.alert).filter(|alert| job.matchers.matches(&alert.labels));
+    let summary =
+        own.max_by_key(|alert| alert.updated_at).map(|it| truncate_for_display(it.summary()));
     json!({
         "name": job.name,
         "matchers": job.matchers.to_string(),
         "lastRunAt": job.last_run_at.map(Timestamp::to_rfc3339_millis),
         "failed": job.has_failed,
+        "summary": summary,
         "dueAt": job.due_at.to_rfc3339_millis(),
         "overdue": job.is_overdue,
     })
 }
 
-fn pending_json(PendingChange { alert, change, alertmanagers }: &PendingChange) -> Value {
+fn pending_json(PendingChange { alert, change, is_late, alertmanagers }: &PendingChange) -> Value {
     json!({
         "fingerprint": alert.fingerprint(),
         "labels": alert.labels.shortened(),
         "resolved": *change == Change::Resolved,
+        "late": is_late,
         "pushedAt": alert.updated_at.to_rfc3339_millis(),
         "alertmanagers": alertmanagers,
     })

@@ -1,12 +1,15 @@
 //! `GET /api/v1/routes`: the routing trees of the Alertmanagers and of tocsin, and where an alert
 //! with the given labels goes.
 
+mod mutes;
+
 use std::sync::Arc;
 
 use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
 
-use super::error::{error_response, respond};
+use self::mutes::{Muted, Present};
+use super::error::{error_response, respond, shutting_down};
 use super::matchers::mistakes;
 use super::params::filter;
 use crate::api::http::query::{Query, run_query};
@@ -24,8 +27,9 @@ pub(crate) async fn show(
     headers: &HeaderMap,
     mode: MatcherMode,
 ) -> Response {
-    let (delivery, plans) = (daemon.delivery().await, daemon.alertmanager_plans());
-    if delivery.is_none() && plans.is_empty() {
+    let Some(live) = daemon.live().await else { return *shutting_down() };
+    let (upstream, plans) = (daemon.upstream_silences().await, daemon.alertmanager_plans());
+    if live.delivery.is_none() && plans.is_empty() {
         return *error_response(
             StatusCode::NOT_FOUND,
             "No alertmanager.yml is loaded, so there are no routes.",
@@ -36,7 +40,8 @@ pub(crate) async fn show(
     let query = Query::new(query);
     let result = run_query(move || {
         let (labels, hints) = read_labels(&query, mode)?;
-        let own: Option<&Plan> = delivery.as_ref().map(|delivery| delivery.plan());
+        let own: Option<&Plan> = live.delivery.as_ref().map(|delivery| delivery.plan());
+        let present = Present { live: &live, upstream: upstream.as_deref() };
         let paging = paging.as_deref();
 
         let mut answer = Vec::new();
@@ -46,16 +51,31 @@ pub(crate) async fn show(
 
         let routed =
             stored.as_ref().filter(|labels| own.is_some_and(|own| gets(own, labels, paging)));
+        let mut with_mutes = |mut routes: Value, muted: Muted| {
+            answer.extend(muted.sentences);
+            routes["muted"] = json!(muted.routes);
+            routes
+        };
+        let alertmanagers = Value::from_iter(plans.iter().map(|plan| {
+            let muted =
+                paging.zip(stored.as_ref()).map(|(paging, it)| present.upstream(plan, paging, it));
+            with_mutes(
+                alertmanager_routes(plan, stored.as_ref(), paging),
+                muted.unwrap_or_default(),
+            )
+        }));
+        let mut of_root = |plan, root, labels: Option<&LabelSet>| {
+            with_mutes(routes(plan, root, labels.cloned(), None), present.own(plan, root, labels))
+        };
         let mut body = match own {
-            Some(plan) => routes(plan, Root::First, routed.cloned(), None),
+            Some(plan) => of_root(plan, Root::First, routed),
             None => json!({ "tree": null, "matched": [] }),
         };
         if let Some(plan) = own.filter(|plan| plan.has_second_root()) {
-            body["localRoutes"] = routes(plan, Root::Second, stored.clone(), None);
+            body["localRoutes"] = of_root(plan, Root::Second, stored.as_ref());
         }
         body["notifies"] = json!(Mode::of(own).who());
-        body["alertmanagers"] =
-            plans.iter().map(|plan| alertmanager_routes(plan, stored.as_ref(), paging)).collect();
+        body["alertmanagers"] = alertmanagers;
         body["answer"] = json!(answer);
         body["hints"] = json!(hints);
         Ok(body.to_string())
@@ -71,6 +91,10 @@ fn read_labels(query: &Query, mode: MatcherMode) -> Result<(LabelSet, Vec<String
         let labels = labels.map_err(|why| error_response(StatusCode::BAD_REQUEST, &why))?;
         return Ok((labels, Vec::new()));
     };
+    // JSON and `severity:critical` would pass for an alert's name.
+    if typed.contains(':') && !typed.contains('=') {
+        return Ok((LabelSet::default(), vec![r#"Write each label as name="value"."#.to_owned()]));
+    }
     let matchers = mode.parse_typed(typed).map_err(|error| error.to_string());
     let read = matchers.and_then(|matchers| Ok((labels(&matchers)?, mistakes(&matchers))));
     Ok(read.unwrap_or_else(|why| (LabelSet::default(), vec![why])))

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::Handle;
 use crate::daemon::backup::alertmanagers::UpstreamStatus;
+use crate::daemon::clock;
 use crate::daemon::telemetry::queues::{ClusterMembers, JournalView, Queues};
 use crate::discovery::Failure;
 use crate::engine::{DeliveryActivity, PendingChange};
@@ -170,7 +171,10 @@ impl Handle {
 
     /// Up to `limit` of the changes that wait for an Alertmanager.
     pub(crate) async fn pending_changes(&self, limit: usize) -> Vec<PendingChange> {
-        self.engine.read(move |state| state.engine.pending_changes(limit)).await.unwrap_or_default()
+        self.engine
+            .read(move |state| state.engine.pending_changes(clock::now(), limit))
+            .await
+            .unwrap_or_default()
     }
 
     /// The labels of the alerts that an Alertmanager has permanently rejected.

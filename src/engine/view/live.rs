@@ -58,8 +58,7 @@ pub struct StatusView {
     /// Whether there is a backup and it has nothing to do: no alert needs it, and an Alertmanager
     /// is up.
     pub is_idle: bool,
-    /// Whether each firing's outcome stands for its notifications. With local routes, it describes
-    /// only one of the two paths, so the alerts here have no facts.
+    /// Whether tocsin sees the pagers, and records the facts of each firing.
     pub has_outcomes: bool,
     withheld: BTreeMap<AlertId, Withheld>,
     escalations: NextEscalations,
@@ -156,7 +155,7 @@ impl Engine {
             holding_resolves: self.ledger.holding_resolves(now),
             disagreements: self.disagreements.recent(now),
             groups,
-            has_outcomes: self.backup.outcomes.is_some() && !self.has_only_local_routes(),
+            has_outcomes: self.backup.outcomes.is_some(),
             is_idle: self.delivery.is_idle(),
             withheld: needs.map(|needs| needs.withheld.all().clone()).unwrap_or_default(),
             escalations: NextEscalations::new(&self.delivery, now),
@@ -178,7 +177,7 @@ impl Engine {
             is_in_grace: stored.end(Audience::Sender) <= now && shown.ends_at > now,
             has_timed_out: false,
             is_covered: self.delivery.is_left_to_alertmanager(stored.id),
-            facts: self.backup.facts(stored.id).filter(|_| !self.has_only_local_routes()).cloned(),
+            facts: self.backup.facts(stored.id).cloned(),
             began_at: Timestamp::ZERO,
             accepted: 0,
             pending: 0,
@@ -258,9 +257,15 @@ impl StatusView {
     /// The alerts that an integration was notified of, or that an Alertmanager has accepted.
     #[must_use]
     pub fn known(&self) -> HashSet<AlertId> {
-        let has = |alert: &&LiveAlert| alert.accepted != 0;
-        let mut known: HashSet<AlertId> =
-            self.alerts.iter().filter(has).map(|alert| alert.id).collect();
+        let mut known = self.notified();
+        known.extend(self.alerts.iter().filter(|it| it.accepted != 0).map(|alert| alert.id));
+        known
+    }
+
+    /// The alerts that one of tocsin's own integrations was notified of.
+    #[must_use]
+    pub fn notified(&self) -> HashSet<AlertId> {
+        let mut known = HashSet::new();
         for group in &self.groups {
             let was_notified = |(alert, member): &(&LiveAlert, LiveMember)| {
                 let mut statuses = group.statuses(alert, *member);

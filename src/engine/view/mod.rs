@@ -5,6 +5,7 @@ pub(super) mod delivery;
 pub(super) mod escalation;
 pub(super) mod live;
 pub(super) mod live_alert;
+mod mutes;
 pub(super) mod notify_status;
 pub(super) mod pending;
 pub(super) mod undelivered;

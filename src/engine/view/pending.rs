@@ -1,24 +1,31 @@
 //! The changes that wait for an Alertmanager.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use crate::engine::engine::Engine;
-use crate::model::{Alert, Change};
+use crate::model::{Alert, Change, Timestamp};
 
 #[derive(Debug, Clone)]
 pub struct PendingChange {
     pub alert: Arc<Alert>,
     pub change: Change,
+    /// Whether it is a firing that has ended, and is to be delivered late.
+    pub is_late: bool,
     /// The push URLs that it waits for. An entry that has discovered no Alertmanager adds none.
     pub alertmanagers: Vec<Arc<str>>,
 }
 
 impl Engine {
-    /// Up to `limit` pending changes, with firings before resolves.
+    /// Up to `limit` pending changes, with firings before resolves. A resolve that waits behind its
+    /// own firing is left out.
     #[must_use]
-    pub fn pending_changes(&self, limit: usize) -> Vec<PendingChange> {
+    pub fn pending_changes(&self, now: Timestamp, limit: usize) -> Vec<PendingChange> {
         let destinations = self.ledger.destinations().iter();
         let behind = Vec::from_iter(destinations.filter(|state| state.balance.pending > 0));
+
+        let late = self.ledger.pending_late(&self.alerts, now);
+        let late: HashSet<_> = late.map(|(alert, _)| Arc::as_ptr(alert)).collect();
 
         let mut found = Vec::new();
         for change in [Change::Firing, Change::Resolved] {
@@ -27,12 +34,17 @@ impl Engine {
                     return found;
                 }
 
-                let waiting = behind.iter().filter(|state| state.progress(slot).is_pending(change));
+                let waiting = behind.iter().filter(|state| {
+                    let progress = state.progress(slot);
+                    progress.is_pending(change)
+                        && (change == Change::Firing || !progress.is_pending(Change::Firing))
+                });
                 let mut urls = Vec::from_iter(waiting.map(|it| Arc::clone(&it.destination.url)));
                 if !urls.is_empty() {
                     urls.retain(|url| !url.is_empty());
                     let alert = Arc::clone(&stored.alert);
-                    found.push(PendingChange { alert, change, alertmanagers: urls });
+                    let is_late = change == Change::Firing && late.contains(&Arc::as_ptr(&alert));
+                    found.push(PendingChange { alert, change, is_late, alertmanagers: urls });
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 pub(in crate::history) mod record;
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::history::format::texts::ContentReader;
 use crate::history::handle::History;
 use crate::history::records::NotificationOutcome;
 use crate::history::types::RecordedFiring;
-use crate::model::{HashedMap, LabelSet, Matchers, PagesMissed, Timestamp};
+use crate::model::{Forwarding, HashedMap, LabelSet, Matchers, PagesMissed, Timestamp};
 
 /// The most memory that a report may take, if the process can spare it. A list counts twice while it
 /// grows, because it is then copied.
@@ -67,6 +67,10 @@ pub struct Activity {
     pub acknowledgements: Vec<AcknowledgedFiring>,
     /// The alert and the arrival of each firing that no Alertmanager accepted.
     pub not_forwarded: Vec<(u64, Timestamp)>,
+    /// Likewise, the firings that the first Alertmanager accepted late.
+    pub forwarded_late: BTreeMap<(u64, Timestamp), Forwarding>,
+    /// By ID: the author of each silence. Empty without [`Scope::paging`].
+    pub silence_authors: HashMap<String, String>,
     /// The time of the first state that confirmation read from an Alertmanager.
     pub confirmed_since: Option<Timestamp>,
     /// True if confirmation could not tell the state of some alert in the period.
@@ -158,6 +162,7 @@ impl Reader<'_> {
         self.read_firings()?;
         if self.scope.paging.is_some() {
             self.read_decisions()?;
+            self.read_silence_authors()?;
         }
         self.read_notifications()?;
         self.read_acknowledgements()?;
@@ -180,7 +185,7 @@ impl Reader<'_> {
         let span_bytes = spans.len() * SPAN_BYTES;
         self.memory.reserve(spans.len() * FIRING_BYTES + span_bytes)?;
 
-        let forwards = Forwards::read(connection, since..=until + PUSH_TIME)?;
+        let forwards = Forwards::read(connection, since..=until + PUSH_TIME, is_wanted)?;
         if scope.paging.is_some() || scope.receiver.is_some() {
             self.found.facts = read_facts(connection, &spans)?;
         }
@@ -220,6 +225,9 @@ impl Reader<'_> {
                 && !forwards.include(&span)
             {
                 self.found.not_forwarded.push((span.alert, span.times.accepted_at));
+            }
+            if let Some(late) = forwards.of(&span, i64::MAX).filter(|it| it.delay().is_some()) {
+                self.found.forwarded_late.insert((span.alert, span.times.accepted_at), late);
             }
             self.found.firings.push((span.alert, span.times));
         }
@@ -281,6 +289,17 @@ impl Reader<'_> {
             }
         })?;
         result
+    }
+
+    fn read_silence_authors(&mut self) -> Result<(), Stop> {
+        let mut query =
+            self.connection.prepare("SELECT id, created_by FROM silences WHERE ends_at >= ?")?;
+        for row in query.query_map([millis(*self.period.start())], |row| row.try_into())? {
+            let (id, author): (String, String) = row?;
+            self.memory.reserve(id.len() + author.len() + 4 * size_of::<String>())?;
+            self.found.silence_authors.insert(id, author);
+        }
+        Ok(())
     }
 
     /// Scans the index once, and reads only the rows that can count.
@@ -406,7 +425,7 @@ impl Reader<'_> {
     }
 }
 
-fn read_facts(connection: &Connection, spans: &[Span]) -> rusqlite::Result<LastFacts> {
+pub(super) fn read_facts(connection: &Connection, spans: &[Span]) -> rusqlite::Result<LastFacts> {
     let firings = spans.iter().map(|span| (span.alert, span.times.pushed_start()));
     let first = spans.iter().map(|span| millis(span.times.began())).min();
     LastFacts::read(connection, firings, first.unwrap_or(i64::MAX)..=i64::MAX)

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::earlier::EarlierPages;
+use super::forwards::Forwards;
 use super::upstream::UpstreamHistory;
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::{self, Span};
@@ -21,7 +22,9 @@ use crate::history::records::{
 };
 use crate::history::rules::Rule;
 use crate::history::types::RecordedFiring;
-use crate::model::{ChangeOutcome, FiringFacts, HashedMap, LabelSet, Timestamp, hash_labels};
+use crate::model::{
+    ChangeOutcome, FiringFacts, Forwarding, HashedMap, LabelSet, Timestamp, hash_labels,
+};
 
 /// How many of the newest firings, notifications and forwarding outcomes are read.
 const MAX_RESULTS: usize = 200;
@@ -60,6 +63,8 @@ pub struct AlertHistory {
     pub upstream: UpstreamHistory,
     /// Those that were recorded for the latest firing and the week before it, by `startsAt`.
     pub facts: BTreeMap<Timestamp, Arc<FiringFacts>>,
+    /// Likewise.
+    pub forwarding: BTreeMap<Timestamp, Forwarding>,
 }
 
 impl History {
@@ -104,9 +109,18 @@ struct Found {
     skipped_acceptances: usize,
     decisions: Vec<Item>,
     facts: BTreeMap<Timestamp, Arc<FiringFacts>>,
+    forwarding: BTreeMap<Timestamp, Forwarding>,
 }
 
 impl Found {
+    /// A firing that had ended by `until` has its final forwarding, which lasts until the next one.
+    fn forwarded_until(&self, until: i64) -> i64 {
+        match self.firings.last() {
+            Some(newest) if newest.times.resolved_at.is_some() => newest.next_arrival - 1,
+            _ => until,
+        }
+    }
+
     /// The resolved notification may come long after the alert ended, so only the start is bounded
     /// by the firing.
     fn since(&self) -> i64 {
@@ -148,7 +162,11 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
     if until < i64::MAX {
         for span in blocks::firings(connection, |alert| all.contains_key(&alert), i64::MAX)? {
             if millis(span.times.accepted_at) > until {
-                all.entry(span.alert).or_default().next_firing.get_or_insert(span.times);
+                let found = all.entry(span.alert).or_default();
+                let next = found.next_firing.get_or_insert(span.times);
+                if let Some(newest) = found.firings.last_mut() {
+                    newest.next_arrival = millis(next.accepted_at);
+                }
             }
         }
     }
@@ -166,12 +184,40 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
         }
     })?;
 
-    collect(connection, forwarded::TABLE, &mut all, until, Found::add_forward)?;
-    collect(connection, decisions::TABLE, &mut all, until, |found, item, _| {
-        found.add_decision(item)
+    collect(connection, forwarded::TABLE, &mut all, |found, item, firing| {
+        if item.at <= found.forwarded_until(until) {
+            found.add_forward(item, firing);
+        }
+    })?;
+    collect(connection, decisions::TABLE, &mut all, |found, item, _| {
+        if item.at <= until {
+            found.add_decision(item);
+        }
     })?;
     add_facts(connection, &mut all, until)?;
+    add_forwarding(connection, &mut all, earliest, until)?;
     Ok(all)
+}
+
+fn add_forwarding(
+    connection: &Connection,
+    all: &mut HashedMap<Found>,
+    since: i64,
+    until: i64,
+) -> rusqlite::Result<()> {
+    let period = timestamp(since)..=Timestamp::MAX;
+    let forwards = Forwards::read(connection, period, |alert| all.contains_key(&alert))?;
+    for found in all.values_mut() {
+        for span in &found.firings {
+            let until = if span.times.resolved_at.is_some() { i64::MAX } else { until };
+            // A firing that resumes another has the same `startsAt`.
+            if let Some(new) = forwards.of(span, until) {
+                let known = found.forwarding.entry(span.times.starts_at).or_insert(new);
+                *known = new.min(*known);
+            }
+        }
+    }
+    Ok(())
 }
 
 fn add_facts(
@@ -208,14 +254,13 @@ fn collect(
     connection: &Connection,
     table: &str,
     all: &mut HashedMap<Found>,
-    until: i64,
-    add: fn(&mut Found, Item, bool),
+    add: impl Fn(&mut Found, Item, bool),
 ) -> rusqlite::Result<()> {
     let since = all.values().map(Found::since).min().unwrap_or(i64::MAX);
     lists::visit(connection, table, since, |item, alerts| {
         for (alert, firing) in alerts.iter() {
             if let Some(found) = all.get_mut(&alert)
-                && (found.since()..=until).contains(&item.at)
+                && found.since() <= item.at
             {
                 add(found, item, firing);
             }
@@ -252,6 +297,7 @@ fn load(
         )?,
         upstream: UpstreamHistory::read(connection, &found.upstream)?,
         facts: found.facts,
+        forwarding: found.forwarding,
         forwards: forwards(connection, found.forwards)?,
         skipped_acceptances: found.skipped_acceptances,
     })

@@ -3,6 +3,7 @@
 pub(super) mod activity;
 pub(super) mod alert_history;
 pub(super) mod alerts;
+mod answers;
 pub(super) mod configs;
 pub(super) mod dropped;
 pub(super) mod earlier;

@@ -158,7 +158,7 @@ impl FiringRows<'_> {
     }
 }
 
-fn is_page(one: &Observed) -> bool {
+pub(super) fn is_page(one: &Observed) -> bool {
     one.is_firing && matches!(one.outcome, Stored::UpstreamConfirmed | Stored::UpstreamNotified)
 }
 

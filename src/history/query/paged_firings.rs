@@ -7,12 +7,15 @@ use smol_str::SmolStr;
 
 use super::activity::Activity;
 use super::activity::record::{ActivityRecord, Trouble};
-use super::older_facts::FiringRows;
+use super::older_facts::{FiringRows, is_page};
 use crate::engine::Paging;
 use crate::history::format::upstream::subject_of;
 use crate::history::pages::Sender;
 use crate::history::types::RecordedFiring;
-use crate::model::{FiringFacts, HashedMap, PageEvidence, Timestamp};
+use crate::model::{
+    AtReceivers, ConfirmationSubject, FiringFacts, FiringRecord, Forwarding, HashedMap,
+    PageEvidence, Timestamp,
+};
 
 #[derive(Debug)]
 pub struct PagedFiring {
@@ -24,6 +27,22 @@ pub struct PagedFiring {
     pub backup_paged_at: Option<Timestamp>,
     /// The receivers that local routes have notified of it.
     pub local: BTreeSet<SmolStr>,
+    /// Set if it was accepted late.
+    late: Option<Forwarding>,
+}
+
+impl PagedFiring {
+    #[must_use]
+    pub fn record(&self, has_backup: bool) -> FiringRecord<'_> {
+        let names = Vec::from_iter(self.local.iter().map(SmolStr::to_string));
+        FiringRecord {
+            forwarding: self.late.unwrap_or_default(),
+            facts: Some(&self.facts),
+            paged_after: self.paged_at.map(|at| at.since(self.times.accepted_at)),
+            has_backup,
+            own: if names.is_empty() { AtReceivers::Absent } else { AtReceivers::Notified(names) },
+        }
+    }
 }
 
 impl Activity {
@@ -37,6 +56,15 @@ impl Activity {
         let pager = subject_of(&record.receiver, &record.integration);
         let page = self.facts.of(alert, starts_at).and_then(|facts| facts.page_to(&pager));
         record.is_upstream() && page.is_some_and(|page| page.evidence == PageEvidence::NotSent)
+    }
+
+    /// When the Alertmanagers' logs show a notification to this pager, oldest first.
+    pub(crate) fn pages_to(&self, pager: &ConfirmationSubject) -> Vec<Timestamp> {
+        let sent = self.observed.iter().filter(|one| {
+            let row = one.pager.as_ref().filter(|_| one.outcome.is_delivered() || is_page(one));
+            row.is_some_and(|row| subject_of(&row.receiver, &row.integration) == *pager)
+        });
+        sent.map(|one| one.at).collect()
     }
 
     /// Returns the pages that ended firings have missed. One that ended before its deadline has no
@@ -90,6 +118,7 @@ impl Activity {
                 local: (rows.local.iter().filter(|page| page.delivered_at.is_some()))
                     .map(|page| page.receiver.clone())
                     .collect(),
+                late: self.forwarded_late.get(&(alert, rows.times.accepted_at)).copied(),
             }
         })
     }

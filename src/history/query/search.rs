@@ -11,6 +11,7 @@ use super::unnotified::Firings;
 use super::{alerts, outcomes};
 use crate::engine::DecisionReason;
 use crate::history::error::HistoryError;
+use crate::history::format::blocks::Span;
 use crate::history::format::schema::{millis, timestamp};
 use crate::history::format::texts::ContentLocation;
 use crate::history::format::{decisions, details, lists, notified, upstream};
@@ -18,7 +19,8 @@ use crate::history::handle::History;
 use crate::history::records::{Escalation, NotificationOutcome};
 use crate::history::rules::Rule;
 use crate::model::{
-    FailureReason, LabelSet, Matchers, NotificationReason, Timestamp, truncate_for_display,
+    Answer, FailureReason, Forwarding, HashedMap, LabelSet, Matchers, NotificationReason,
+    Timestamp, truncate_for_display,
 };
 
 /// The default and maximum of [`Search::limit`].
@@ -46,7 +48,7 @@ pub struct Search {
     /// Only notifications with a failed attempt, even if a retry succeeded, overdue ones, and
     /// missed pages.
     pub only_failures: bool,
-    /// Adds the alerts that match `labels` and `text`, and that no other entry mentions.
+    /// Adds the firings that match `labels`, `text` or the dates, and that no other entry mentions.
     pub with_firings: bool,
     /// Adds the firings that no Alertmanager had accepted by this time.
     pub unforwarded_at: Option<Timestamp>,
@@ -63,6 +65,21 @@ pub struct Search {
 }
 
 impl Search {
+    /// Those for [`Self::with_firings`]. Without `wanted` alerts, only the dates select them.
+    fn firings(
+        &self,
+        connection: &Connection,
+        wanted: Option<&HashedMap<()>>,
+        period: (i64, i64),
+    ) -> rusqlite::Result<Option<Firings>> {
+        let dates = (self.since.map_or(i64::MIN, millis), self.until.map_or(i64::MAX, millis));
+        let is_narrow = wanted.is_some() || self.since.or(self.until).is_some();
+        let is_listed =
+            self.with_firings && is_narrow && self.receiver.is_none() && !self.only_failures;
+        let period = if wanted.is_some() { period } else { dates };
+        is_listed.then(|| Firings::read(connection, wanted, period)).transpose()
+    }
+
     fn lists(&self, outcome: NotificationOutcome) -> bool {
         match &self.outcome {
             Some(names) => names.split(',').any(|name| name == outcome.as_str()),
@@ -111,6 +128,10 @@ pub struct SearchEntry {
     pub labels: Option<LabelSet>,
     /// The hash of its labels.
     pub(super) alert: u64,
+    /// Set if it stands for one firing that no other entry mentions: that, and its recorded forwarding.
+    pub(super) firing: Option<(Span, Option<Forwarding>)>,
+    /// Whether that firing paged.
+    pub answer: Option<Answer>,
     /// The alerts of those firings.
     pub(super) firings: Vec<u64>,
     /// Where the labels of each of them are stored. Empty if that is unknown.
@@ -188,10 +209,7 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
         (!is_any).then(|| alerts::searched(connection, &search.labels, &search.text, fired_until));
     let wanted = wanted.transpose()?;
 
-    let lists_firings = search.with_firings && receiver.is_none() && !search.only_failures;
-    let firings = wanted.as_ref().filter(|_| lists_firings);
-    let firings = firings.map(|alerts| Firings::read(connection, alerts, (since, fired_until)));
-    let mut firings = firings.transpose()?;
+    let mut firings = search.firings(connection, wanted.as_ref(), (since, fired_until))?;
 
     let limit = search.limit.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT);
     let (mut newest, mut matches) = (NewestRows::new(limit + EXTRA_ROWS), 0_u64);
@@ -228,6 +246,7 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
     entries.truncate(limit);
     add_names(connection, &mut entries, wanted.as_ref())?;
     name_reminders(connection, &mut entries)?;
+    history.add_answers(connection, search, &mut entries)?;
     Ok(SearchResult { entries, more, lacks_unforwarded, lacks_firings, ..tally.into_result() })
 }
 
@@ -401,6 +420,8 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         fingerprint: row.get("fingerprint")?,
         labels: None,
         alert: row.get::<_, i64>("alert")?.cast_unsigned(),
+        firing: None,
+        answer: None,
         firings: Vec::new(),
         contents: Vec::new(),
         names: Vec::new(),

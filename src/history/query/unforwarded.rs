@@ -10,6 +10,7 @@ use std::sync::PoisonError;
 use rusqlite::Connection;
 
 use super::activity::MAX_BYTES;
+use super::answers::rules_at;
 use super::forwards::{Forwards, is_settled};
 use super::search::{Search, SearchEntry};
 use crate::history::error::HistoryError;
@@ -20,10 +21,8 @@ use crate::history::handle::History;
 use crate::history::records::NotificationOutcome;
 use crate::history::rules::Rules;
 use crate::history::types::Gap;
-use crate::model::{HashedMap, LabelSet, PagesMissed, Timestamp};
+use crate::model::{FiringRecord, Forwarding, HashedMap, LabelSet, PagesMissed, Timestamp};
 
-const WAITING: &str = "No Alertmanager has accepted it yet. tocsin is retrying.";
-const LOST: &str = "It resolved, expired or was rejected first, so tocsin has stopped retrying.";
 /// The memory of a firing, with its copy in a search.
 const FIRING_BYTES: usize = 2 * size_of::<Span>();
 
@@ -85,7 +84,7 @@ impl Unforwarded {
         // After the clock was set back, a new firing is older than the last comparison.
         let arrivals = new.iter().map(|span| span.times.accepted_at);
         let since = arrivals.fold(self.compared_until, Timestamp::min);
-        let forwards = Forwards::read(connection, since..=until)?;
+        let forwards = Forwards::read(connection, since..=until, |_| true)?;
         self.firings.retain(|span| !forwards.include(span));
 
         let mut texts = ContentReader::new(connection);
@@ -166,15 +165,14 @@ impl History {
             return Ok(());
         }
         let periods = self.configs(since, until, &Rules::default())?.periods;
-        firings.retain(|span| {
-            let config = periods.iter().find(|(loaded_at, _)| *loaded_at <= span.times.accepted_at);
-            config.or_else(|| periods.last()).is_none_or(|(_, rules)| rules.forwards())
-        });
+        firings
+            .retain(|span| rules_at(&periods, span.times.accepted_at).is_none_or(Rules::forwards));
         Ok(())
     }
 }
 
 fn entry(at: Timestamp, is_waiting: bool, firings: &[&Span]) -> SearchEntry {
+    let forwarding = Forwarding::settle(None, is_waiting, true);
     SearchEntry {
         at,
         answered_at: at,
@@ -182,7 +180,7 @@ fn entry(at: Timestamp, is_waiting: bool, firings: &[&Span]) -> SearchEntry {
         alert: firings.first().map(|span| span.alert).unwrap_or_default(),
         count: firings.len() as u64,
         why: if is_waiting { "waiting" } else { "" }.to_owned(),
-        reason: if is_waiting { WAITING } else { LOST }.to_owned(),
+        reason: FiringRecord { forwarding, ..FiringRecord::default() }.answer().reason,
         firings: firings.iter().map(|span| span.alert).collect(),
         contents: firings.iter().map(|span| span.texts).collect(),
         ..SearchEntry::default()

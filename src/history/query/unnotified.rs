@@ -8,17 +8,16 @@ use std::time::Duration;
 use rusqlite::Connection;
 
 use super::alerts::contains;
+use super::forwards::Forwards;
 use super::names::AlertName;
 use super::search::{Search, SearchEntry};
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::{self, Span};
 use crate::history::format::schema::millis;
-use crate::history::format::{forwarded, lists};
 use crate::history::handle::History;
 use crate::history::records::NotificationOutcome;
 use crate::model::{
-    ChangeOutcome, Fingerprint, HashedMap, LabelSet, Timestamp, format_duration,
-    truncate_for_display,
+    Fingerprint, Forwarding, HashedMap, LabelSet, Timestamp, format_duration, truncate_for_display,
 };
 
 /// The limit on the firings of one search, and on its dropped alerts.
@@ -26,41 +25,35 @@ const MAX_FIRINGS: usize = 20_000;
 
 /// The firings that match a search.
 pub(super) struct Firings {
-    /// Sorted by alert and arrival. The outcome is `None` once another entry mentions the firing.
-    all: Vec<(Span, Option<NotificationOutcome>)>,
+    /// Sorted by alert and arrival. Each with whether another entry mentions it.
+    all: Vec<(Span, bool)>,
     pub(super) is_incomplete: bool,
 }
 
 impl Firings {
-    /// Reads the firings of these alerts that arrived in a period.
+    /// Reads the firings of these alerts, or of all, that arrived in a period.
     pub(super) fn read(
         connection: &Connection,
-        alerts: &HashedMap<()>,
+        alerts: Option<&HashedMap<()>>,
         period: (i64, i64),
     ) -> rusqlite::Result<Self> {
-        let is_wanted = |alert| alerts.contains_key(&alert);
+        let is_wanted = |alert| alerts.is_none_or(|wanted| wanted.contains_key(&alert));
         let mut spans = blocks::some_firings_between(connection, is_wanted, period, MAX_FIRINGS)?;
         let is_incomplete = spans.len() > MAX_FIRINGS;
         spans.drain(..spans.len().saturating_sub(MAX_FIRINGS));
         spans.retain(|span| millis(span.times.accepted_at) >= period.0);
         spans.sort_unstable_by_key(|span| (span.alert, span.times.accepted_at));
-        let all = spans.into_iter().map(|span| (span, Some(NotificationOutcome::Fired)));
+        let all = spans.into_iter().map(|span| (span, false));
         Ok(Self { all: all.collect(), is_incomplete })
     }
 
     /// Notes that an entry mentions the alert as firing at this time.
     pub(super) fn mention(&mut self, alert: u64, at: i64) {
-        if let Some(outcome) = self.outcome_at(alert, at) {
-            *outcome = None;
-        }
-    }
-
-    /// The outcome of the alert's last firing that had arrived by `at`.
-    fn outcome_at(&mut self, alert: u64, at: i64) -> Option<&mut Option<NotificationOutcome>> {
         let key = |span: &Span| (span.alert, millis(span.times.accepted_at));
-        let after = self.all.partition_point(|(span, _)| key(span) <= (alert, at));
-        let (span, outcome) = self.all.get_mut(after.checked_sub(1)?)?;
-        (span.alert == alert && at < span.next_arrival).then_some(outcome)
+        let begun = self.all.partition_point(|(span, _)| key(span) <= (alert, at));
+        if let Some((span, is_mentioned)) = self.all[..begun].last_mut() {
+            *is_mentioned |= span.alert == alert && at < span.next_arrival;
+        }
     }
 
     /// Returns an entry for each firing that was not mentioned, and is in none of the `others`.
@@ -74,31 +67,29 @@ impl Firings {
                 self.mention(*alert, millis(other.at));
             }
         }
-        self.all.retain(|(_, outcome)| outcome.is_some());
-        let since = self.all.iter().map(|(span, _)| millis(span.times.accepted_at)).min();
+        self.all.retain(|(_, is_mentioned)| !is_mentioned);
+        let since = self.all.iter().map(|(span, _)| span.times.accepted_at).min();
         let Some(since) = since else { return Ok(Vec::new()) };
 
-        lists::visit(connection, forwarded::TABLE, since, |item, alerts| {
-            if !ChangeOutcome::from_index(item.outcome).is_some_and(ChangeOutcome::is_delivered) {
-                return;
-            }
-            for (alert, _) in alerts.iter().filter(|(_, is_firing)| *is_firing) {
-                if let Some(outcome) = self.outcome_at(alert, item.at) {
-                    *outcome = Some(NotificationOutcome::Forwarded);
-                }
-            }
-        })?;
-        Ok(self.all.iter().filter_map(|(span, outcome)| Some(entry(span, (*outcome)?))).collect())
+        let is_wanted = |alert| self.all.binary_search_by_key(&alert, |it| it.0.alert).is_ok();
+        let forwards = Forwards::read(connection, since..=Timestamp::MAX, is_wanted)?;
+        Ok(self.all.iter().map(|(span, _)| entry(span, forwards.of(span, i64::MAX))).collect())
     }
 }
 
-fn entry(span: &Span, outcome: NotificationOutcome) -> SearchEntry {
+fn entry(span: &Span, forwarding: Option<Forwarding>) -> SearchEntry {
+    let is_accepted = forwarding.is_some_and(Forwarding::is_accepted);
     let (at, end) = (span.times.accepted_at, span.times.resolved_at);
     let length = end.map(|end| Duration::from_secs(end.since(span.times.began()).as_secs()));
     SearchEntry {
         at,
         answered_at: end.map_or(at, |end| end.max(at)),
-        outcome,
+        outcome: if is_accepted {
+            NotificationOutcome::Forwarded
+        } else {
+            NotificationOutcome::Fired
+        },
+        firing: Some((*span, forwarding)),
         alert: span.alert,
         count: 1,
         why: if end.is_none() { "firing" } else { "" }.to_owned(),

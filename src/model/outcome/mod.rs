@@ -6,7 +6,8 @@
 //!
 //! | Question | Module |
 //! |---|---|
-//! | What is recorded about a firing? | `facts` |
+//! | What became of it on each path, and did it page? | `record` |
+//! | What is recorded about its pagers and the backup? | `facts` |
 //! | Which outcome and reason follow from that? | `judge` |
 //! | Was a page lost? | `loss` |
 //! | How is the result worded? | `words` |
@@ -18,4 +19,5 @@ pub(super) mod judge;
 pub(super) mod loss;
 pub(super) mod pages_missed;
 pub(super) mod progress;
+pub(super) mod record;
 pub(super) mod words;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::verdict::Kind;
 use crate::history::{Escalation, Rule};
-use crate::model::{LabelMap, WordedOutcome};
+use crate::model::{Answer, LabelMap, WordedOutcome};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -64,6 +64,8 @@ pub(crate) struct Summary {
     pub(crate) known: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) resolve_only: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) answer: Option<Answer>,
     #[serde(flatten)]
     pub(crate) outcome: Option<WordedOutcome>,
 }
@@ -210,6 +212,8 @@ pub(crate) struct Firing {
     pub(crate) receivers: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) first_page_at: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) answer: Option<Answer>,
     #[serde(flatten)]
     pub(crate) outcome: Option<WordedOutcome>,
 }

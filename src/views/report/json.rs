@@ -7,24 +7,25 @@ mod should_have_paged;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::Request;
 use super::coverage::{CURRENT, Counts, Periods, RecordedPeriod, delivers};
 use super::problems::{self, TroubledPage};
 use super::response::{
-    self, BackupPage, Escalation, Flapping, MorePages, Named, NamedFirings, PageLists, PageTotal,
-    Paging, Pair, Report,
+    self, BackupPage, Escalation, Flapping, LateFirings, MorePages, Named, NamedFirings, PageLists,
+    PageTotal, Paging, Pair, Report,
 };
 use super::rows::{
     MAX_ALERTS, MAX_ROWS, Shortened, Tally, alertname, first, first_name, labels, shown,
 };
 use super::should_page::Paged;
-use super::unreached;
+use super::{outages, unreached};
 use crate::engine::Pagers;
 use crate::history::{
     Activity, ActivityRecord, Outage, RecordedFiring, integration_name, one_per_page,
 };
-use crate::model::{HashedMap, Timestamp, truncate_for_display, ui_url};
+use crate::model::{HashedMap, Timestamp, truncate_for_display};
 
 /// An escalation rule, by the names that the report shows.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -91,7 +92,7 @@ pub(super) fn render(
         let firings =
             activity.paged_firings(paging, has_local_routes, request.until).filter_map(|firing| {
                 let must_page = activity.must_page.contains(&firing.alert);
-                Paged::new(firing, must_page)
+                Paged::new(firing, must_page, !delivers(&request.rules))
             });
         all.extend(firings);
         all.sort_by_key(|paged| (paged.at, paged.firing.alert));
@@ -100,7 +101,9 @@ pub(super) fn render(
     }
 
     add_problems(&mut report, request, activity, &pages);
-    add_outages(&mut report, request, outages);
+    outages::add_alertmanagers(&mut report, request, outages);
+    outages::add_pagers(&mut report, request, activity, &all);
+    add_forwarded_late(&mut report, activity, &forwarding);
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
     let (total, list) = by_name(activity, &activity.not_forwarded, &forwarding);
@@ -208,26 +211,6 @@ fn add_backup_pages(
     report.more.backup_pages = list.more;
 }
 
-/// An Alertmanager that has left service discovery never recovers, so its outage has no known end,
-/// and belongs only to the period in which it began.
-fn add_outages(report: &mut Report, request: &Request, outages: &[Outage]) {
-    let is_ongoing = |outage: &Outage| {
-        outage.until.is_none() && request.alertmanagers.iter().any(|url| **url == *outage.url)
-    };
-    let rows = outages.iter().rev().filter(|outage| {
-        outage.until.is_some() || is_ongoing(outage) || outage.since >= request.since
-    });
-    let list = first(MAX_ROWS, rows.collect(), |outage| response::Outage {
-        alertmanager: ui_url(&outage.url).to_owned(),
-        since: outage.since.to_rfc3339_millis(),
-        until: outage.until.map(Timestamp::to_rfc3339_millis),
-        ongoing: is_ongoing(outage),
-        error: outage.error.clone(),
-    });
-    report.outages = list.rows;
-    report.more.outages = list.more;
-}
-
 fn add_problems(report: &mut Report, request: &Request, activity: &Activity, periods: &Periods) {
     let mut problems = problems::find(activity);
     let late = problems.iter().filter(|problem| problem.delay.is_some());
@@ -276,6 +259,30 @@ fn by_name(
         last_at: firings.last_at.to_rfc3339_millis(),
     });
     (periods.pair(counts), list)
+}
+
+/// The firings of one name share a row if their delays have the same number of minutes.
+fn add_forwarded_late(report: &mut Report, activity: &Activity, periods: &Periods) {
+    let mut rows = BTreeMap::<_, (Firings, Duration)>::new();
+    for (&(alert, at), forwarding) in &activity.forwarded_late {
+        let Some(delay) = forwarding.delay().filter(|_| periods.of(at) == Some(CURRENT)) else {
+            continue;
+        };
+        let (firings, longest) =
+            rows.entry((alertname(activity, alert), delay.as_secs() / 60)).or_default();
+        firings.add(at);
+        *longest = delay.max(*longest);
+    }
+
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by_key(|(_, (firings, _))| Reverse(firings.last_at));
+    let list = first(MAX_ROWS, rows, |((name, _), (firings, delay))| LateFirings {
+        alertname: shown(name),
+        firings: firings.count,
+        last_at: firings.last_at.to_rfc3339_millis(),
+        late_seconds: delay.as_secs(),
+    });
+    (report.forwarded_late, report.more.forwarded_late) = (list.rows, list.more);
 }
 
 fn problem(

@@ -5,6 +5,7 @@
 
 mod coverage;
 mod json;
+mod outages;
 mod problems;
 pub(crate) mod response;
 mod rows;
@@ -17,7 +18,7 @@ use std::sync::Arc;
 use self::response::Report;
 use crate::engine::Pagers;
 use crate::history::{History, HistoryError, Rules, Scope, Zone};
-use crate::model::Timestamp;
+use crate::model::{LATE_AFTER, Timestamp};
 
 /// How many outages are read. Each move of an Alertmanager can cause one.
 const MAX_OUTAGES: u32 = 10_000;
@@ -54,8 +55,7 @@ pub(crate) fn report(history: &History, request: &Request) -> Result<Report, His
     history.flush();
     let gaps = history.gaps()?;
     let configs = history.configs(request.previous_since(), request.until, &request.rules)?;
-    let activity =
-        history.activity(&request.both_periods(), problems::LATE_AFTER, &request.scope)?;
+    let activity = history.activity(&request.both_periods(), LATE_AFTER, &request.scope)?;
     let activity = activity.ok_or(HistoryError::TooLarge)?;
     let coverage = coverage::RecordedPeriod::new(request, &activity, &gaps, &configs);
     let outages = history.outages(request.since, request.until, MAX_OUTAGES)?;

@@ -7,9 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use crate::history::{Activity, ActivityRecord};
-use crate::model::{HashedMap, Timestamp};
-
-pub(super) const LATE_AFTER: Duration = Duration::from_mins(1);
+use crate::model::{HashedMap, LATE_AFTER, Timestamp};
 
 /// The alerts of one notification that were late, or those that were never delivered.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{LabelMap, PageOutcome, WordedOutcome};
+use crate::model::{Answer, LabelMap, PageOutcome, WordedOutcome};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -30,6 +30,8 @@ pub(crate) struct Report {
     pub(crate) backup_pages: Vec<BackupPage>,
     pub(crate) problems: Vec<Problem>,
     pub(crate) outages: Vec<Outage>,
+    pub(crate) pager_outages: Vec<PagerOutage>,
+    pub(crate) forwarded_late: Vec<LateFirings>,
     pub(crate) not_forwarded: Vec<NamedFirings>,
     pub(crate) unreached: Vec<NamedFirings>,
     pub(crate) flapping: Vec<Flapping>,
@@ -73,6 +75,7 @@ pub(crate) struct More {
     pub(crate) backup_pages: usize,
     pub(crate) problems: usize,
     pub(crate) outages: usize,
+    pub(crate) forwarded_late: usize,
     pub(crate) not_forwarded: usize,
     pub(crate) unreached: usize,
     pub(crate) flapping: usize,
@@ -141,6 +144,10 @@ pub(crate) struct PagedRow {
     pub(crate) first_at: String,
     pub(crate) last_at: String,
     pub(crate) examples: Vec<Example>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) answer: Option<Answer>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) silenced_by: Option<String>,
     #[serde(flatten)]
     pub(crate) outcome: WordedOutcome,
 }
@@ -192,10 +199,30 @@ pub(crate) struct Problem {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Outage {
     pub(crate) alertmanager: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) others: Vec<String>,
     pub(crate) since: String,
     pub(crate) until: Option<String>,
     pub(crate) ongoing: bool,
     pub(crate) error: String,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct PagerOutage {
+    pub(crate) pager: String,
+    pub(crate) since: String,
+    pub(crate) until: Option<String>,
+    pub(crate) firings: usize,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct LateFirings {
+    pub(crate) alertname: String,
+    pub(crate) firings: u64,
+    pub(crate) last_at: String,
+    pub(crate) late_seconds: u64,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

@@ -4,20 +4,23 @@ use std::collections::BTreeSet;
 
 use super::response::Got;
 use crate::history::PagedFiring;
-use crate::model::{AtBackup, BackupCause, Hold, PageEvidence, PageOutcome, PageReason, Timestamp};
+use crate::model::{
+    Answer, AtBackup, BackupCause, Hold, PageEvidence, PageOutcome, PageReason, Timestamp,
+};
 
 #[derive(Debug)]
 pub(super) struct Paged {
     pub(super) firing: PagedFiring,
     pub(super) outcome: PageOutcome,
+    pub(super) answer: Answer,
     pub(super) got: Got,
     /// The first page to those who got it, or else the firing's arrival.
     pub(super) at: Timestamp,
 }
 
 impl Paged {
-    /// `None` if it is not for a pager, or is too short for a page so far.
-    pub(super) fn new(firing: PagedFiring, must_page: bool) -> Option<Self> {
+    /// `None` if it is not for a pager, or still waits for its flush.
+    pub(super) fn new(firing: PagedFiring, must_page: bool, has_backup: bool) -> Option<Self> {
         let judgment = firing.facts.judge();
         let got = match judgment.reason {
             PageReason::BackupPaged(_, cause) if is_repeat(&firing, cause) => Got::Pager,
@@ -28,6 +31,7 @@ impl Paged {
         let at = if got == Got::Pager { firing.paged_at } else { firing.backup_paged_at };
         Some(Self {
             outcome: judgment.outcome(),
+            answer: firing.record(has_backup).answer(),
             got,
             at: at.unwrap_or(firing.times.accepted_at),
             firing,
@@ -79,6 +83,7 @@ const fn got(outcome: PageOutcome, reason: PageReason<'_>, must_page: bool) -> O
             _,
             PageReason::Muted(_)
             | PageReason::Held(_)
+            | PageReason::EndedInGroupWait
             | PageReason::EndedBetweenFlushes
             | PageReason::NotAccepted { .. }
             | PageReason::BackupDue(_),

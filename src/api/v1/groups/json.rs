@@ -14,8 +14,7 @@ use crate::api::v1::facets::Facet;
 use crate::api::v1::notifications::{Notification, notifications, undelivered};
 use crate::api::v1::silences::{Unreadable, unreadable};
 use crate::model::{
-    Alert, Fingerprint, FiringFacts, LabelSet, Timestamp, WordedOutcome, push_json,
-    truncate_for_display,
+    Alert, Fingerprint, LabelSet, Timestamp, WordedOutcome, push_json, truncate_for_display,
 };
 
 const MAX_ALERTS_PER_ROW: usize = 6;
@@ -174,9 +173,8 @@ fn row_json<'a>(
 }
 
 pub(in crate::api::v1) fn outcomes(table: &AlertTable, indexes: &[usize]) -> Vec<OutcomeLine> {
-    let all = indexes.iter().filter_map(|index| table.live.alerts[*index].facts.as_deref());
     let mut lines = BTreeMap::new();
-    for judgment in all.map(FiringFacts::judge) {
+    for judgment in indexes.iter().filter_map(|index| table.leading_page(*index)) {
         lines.entry((judgment.tone(), judgment.outcome())).or_insert((judgment, 0)).1 += 1;
     }
     lines
@@ -188,7 +186,7 @@ pub(in crate::api::v1) fn outcomes(table: &AlertTable, indexes: &[usize]) -> Vec
 fn alert_json<'a>(table: &'a AlertTable, index: usize, common_labels: &LabelSet) -> AlertJson<'a> {
     let alert: &Alert = &table.live.alerts[index].alert;
     AlertJson {
-        outcome: table.live.alerts[index].facts.as_ref().map(|facts| facts.judge().worded()),
+        outcome: table.leading_page(index).map(|page| page.worded()),
         fingerprint: alert.fingerprint(),
         state: table.entries[index].state.as_str(),
         since: table.live.alerts[index].starts_at.to_rfc3339_millis(),

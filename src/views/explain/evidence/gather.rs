@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Mode;
 use super::confirmation::Confirmations;
 use super::current::CurrentState;
 use super::episode::{reconcile, take_earlier};
@@ -156,13 +155,6 @@ fn narrow(
     sources: &Sources,
     question: &Question<'_>,
 ) -> Result<AlertEvidence, ExplainError> {
-    // An outcome knows nothing of local routes, so it is the answer only if both paths have missed.
-    if evidence.config.routing.mode == Mode::Always {
-        let is_delivered = evidence.while_firing().any(|record| record.was_delivered());
-        evidence.facts.take_if(|facts| is_delivered || facts.loss().is_none());
-        evidence.past.facts.clear();
-    }
-
     let mut errors = std::mem::take(&mut evidence.alertmanagers.errors);
     errors.retain(|url, _| !evidence.is_dropped_for(url));
     evidence.alertmanagers.errors = errors;
@@ -234,7 +226,8 @@ fn older_facts(
     let scope = Scope { alert: Some(alert), paging: Some(Arc::clone(paging)), ..Scope::default() };
     let activity =
         read(sources, |history| history.activity(&(evidence.began..=end), Duration::MAX, &scope))?;
-    let firings = activity.iter().flat_map(|activity| activity.paged_firings(paging, false, end));
+    let has_local_routes = sources.live.has_both_paths();
+    let firings = activity.iter().flat_map(|it| it.paged_firings(paging, has_local_routes, end));
     let begun = firings.filter(|it| it.alert == alert && it.times.began() <= evidence.began);
     Ok(begun.last().map(|firing| firing.facts))
 }
@@ -282,6 +275,8 @@ fn of_alert(
     // An alert can arrive after its end. It is then routed on arrival.
     let routed_at = past.firings.first().map_or(end, |firing| end.max(firing.accepted_at));
     let configs = read(sources, |history| history.configs(began, routed_at, &sources.rules))?;
+    // The alert's last firing may be delivered after its end.
+    let is_present = question.at.is_none() || (ended.is_some() && past.next_firing.is_none());
     let gaps = gaps.iter().filter(|gap| gap.touches(began, end) || gap.touches(at, at));
 
     Ok(Some(AlertEvidence {
@@ -298,7 +293,7 @@ fn of_alert(
             has_failed_peers: sources.has_failed_peers,
         },
         config: configurations(sources, root, labels, &configs, current.is_some()),
-        alertmanagers: alertmanagers(sources, question, labels),
+        alertmanagers: alertmanagers(sources, is_present, labels),
         confirmations: Confirmations::recorded(&past)
             .with_routes(&sources.alertmanager_plans, labels),
         following: Following::of(sources.paging.as_deref(), labels),
@@ -334,19 +329,21 @@ fn predates_history(past: &AlertHistory, began: Timestamp, first: Option<Timesta
     first.is_some_and(|first| began + START_TOLERANCE < first && Some(first) <= arrived)
 }
 
-fn alertmanagers(sources: &Sources, question: &Question<'_>, labels: &LabelSet) -> Alertmanagers {
-    let is_this = |it: &&(Arc<Alert>, Arc<str>)| question.at.is_none() && it.0.labels == *labels;
+fn alertmanagers(sources: &Sources, is_present: bool, labels: &LabelSet) -> Alertmanagers {
+    let is_this = |it: &&(Arc<Alert>, Arc<str>)| is_present && it.0.labels == *labels;
     let kept = sources.live.late_events.iter().chain(&sources.live.pending_late).filter(is_this);
-    let errors = question.at.is_none().then(|| sources.forwarding_errors.clone());
+    let errors = is_present.then(|| sources.forwarding_errors.clone());
     Alertmanagers {
         discovered: sources.live.alertmanagers.clone(),
         are_missing: sources.lacks_alertmanagers,
         dropped_by: sources.targets_dropped_by.clone(),
         discovery_errors: sources.discovery_errors.clone(),
         errors: errors.unwrap_or_default(),
-        holding_resolves: question
-            .at
-            .map_or_else(|| sources.live.holding_resolves.clone(), |_| Vec::new()),
+        holding_resolves: if is_present {
+            sources.live.holding_resolves.clone()
+        } else {
+            Vec::new()
+        },
         kept_for: kept.map(|(_, url)| Arc::clone(url)).collect(),
         is_late: sources.live.pending_late.iter().any(|it| is_this(&it)),
         ..Alertmanagers::default()

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Mode;
 use super::confirmation::Confirmations;
@@ -18,8 +19,8 @@ use crate::history::{
     NotificationRecord, Outage, RecordedFiring,
 };
 use crate::model::{
-    ChangeOutcome, Confirmation, ConfirmationState, Fingerprint, FiringFacts, LabelSet, Silence,
-    Suppression, Timestamp, UpstreamMute,
+    ChangeOutcome, Confirmation, ConfirmationState, Fingerprint, FiringFacts, Forwarding, LabelSet,
+    Silence, Suppression, Timestamp, UpstreamMute,
 };
 
 /// Everything that is known about an alert's latest firing.
@@ -229,6 +230,35 @@ impl AlertEvidence {
         let is_same =
             move |it: ChangeOutcome| it == outcome || (it.is_delivered() && outcome.is_delivered());
         self.past.forwards.iter().filter(move |record| record.firing && is_same(record.outcome))
+    }
+
+    /// What has become of the firing on its way to the Alertmanagers.
+    pub(crate) fn forwarding(&self) -> Forwarding {
+        if !self.config.routing.rules.forwards() {
+            return Forwarding::Absent;
+        }
+
+        // An alert whose `endsAt` has passed is not forwarded, unless it is kept or late.
+        let current = self.current.as_ref().filter(|current| current.restored_until.is_none());
+        let Alertmanagers { are_missing, kept_for, .. } = &self.alertmanagers;
+        let is_pending =
+            current.map_or(!kept_for.is_empty(), |it| *are_missing || !it.pending_at.is_empty());
+        // A job's resolve after a success had no firing to lose.
+        let is_over = current.is_none()
+            && (self.ended().is_some() || self.current.is_some())
+            && !self.is_first_seen_resolved()
+            && self.missing.is_history_complete();
+
+        // The engine fills the gaps of the history.
+        let recorded =
+            self.firing().and_then(|it| self.past.forwarding.get(&it.starts_at)).copied();
+        let recorded = match recorded {
+            Some(known) if known.is_accepted() => Some(known),
+            _ if !self.accepted_by().is_empty() => Some(Forwarding::Accepted(Duration::ZERO)),
+            _ if current.is_some_and(|it| it.rejection.is_some()) => Some(Forwarding::Rejected),
+            other => other,
+        };
+        Forwarding::settle(recorded, is_pending, is_over)
     }
 
     /// Returns the sorted push URLs of the Alertmanagers that accepted the firing alert.

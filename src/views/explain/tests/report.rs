@@ -391,6 +391,26 @@ fn outages_are_listed_and_that_of_a_removed_alertmanager_does_not_go_on() {
 }
 
 #[test]
+fn an_outage_is_one_row_across_its_replicas_and_retries() {
+    let mut tocsin = Instance::with(None, Some(&["a", "bb", "ccc"]));
+    let down = |second, host| (second, host, Some("refused".to_owned()));
+    let up = |second, host| (second, host, None);
+    let both = [down(10, "a"), down(12, "ccc"), down(15, "bb"), up(100, "a"), down(110, "a")];
+    for (second, host, error) in
+        both.into_iter().chain([up(200, "a"), up(220, "bb"), up(900, "ccc")])
+    {
+        tocsin.run_until(at(second));
+        tocsin.note(Report::Outage { url: destination(host).url, error, at: at(second) });
+    }
+
+    let outages = report(&tocsin, 0)["outages"].take();
+    let row = |one: &Value| json!([one["alertmanager"], one["others"], one["until"]]);
+    let rows = Value::from_iter(outages.as_array().unwrap().iter().map(row));
+    let [short, long] = [220, 900].map(|second| at(second).to_rfc3339_millis());
+    assert_eq!(rows, json!([["http://ccc", null, long], ["http://a", ["http://bb"], short]]));
+}
+
+#[test]
 fn a_misrouted_alert_has_no_integration() {
     let mut tocsin = Instance::with(None, Some(&["am"]));
     let alert = tocsin.fire("Disk").alert;

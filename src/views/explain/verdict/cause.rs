@@ -10,11 +10,11 @@ use smol_str::SmolStr;
 
 use super::confirmation;
 use super::escalations::{excluded, not_escalated};
-use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, Unforwarded, Wait};
+use super::types::{Cause, Delivery, Failure, Hold, Kind, RuleKind, Wait};
 use crate::daemon::UpstreamStatus;
 use crate::engine::{DecisionReason, NotifyStatus};
 use crate::history::{NotificationOutcome, NotificationRecord, Rule};
-use crate::model::{ChangeOutcome, Suppression, Timestamp, UpstreamMute};
+use crate::model::{ChangeOutcome, Forwarding, Suppression, Timestamp, UpstreamMute};
 use crate::views::explain::evidence::{
     AlertEvidence, CurrentState, IntegrationStatus, Mode, distinct,
 };
@@ -100,7 +100,11 @@ fn local_beside_alertmanagers<'a>(
         return Some(local.unwrap_or_else(|| unattempted(evidence)));
     }
 
-    local.filter(|local| match local {
+    // The alert may have been too short for a local route.
+    let has_ended = evidence.ended().is_some() && !evidence.is_first_seen_resolved();
+    let is_unattempted =
+        mode == Mode::Always && has_ended && evidence.missing.is_history_complete();
+    local.or_else(|| is_unattempted.then(|| unattempted(evidence))).filter(|local| match local {
         // The question is about a receiver that the Alertmanagers route the alert to.
         Cause::NotRouted(_) => matches!(logged, None | Some(Kind::Unknown)),
         Cause::Failed | Cause::Sending(_) => true,
@@ -319,6 +323,9 @@ fn not_forwarded(evidence: &AlertEvidence) -> Option<Cause<'_>> {
     not_accepted(evidence, current)
         .or_else(|| rejected(evidence))
         .or_else(|| lacks_alertmanager.then_some(Cause::NoAlertmanager))
+        .or_else(|| {
+            (evidence.forwarding() == Forwarding::Silenced).then_some(Cause::SilencedInOutage)
+        })
         .or_else(|| relabelled_away(evidence))
 }
 
@@ -387,26 +394,6 @@ pub(super) fn forwarding<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> 
     let is_lost = evidence.ended().is_some() && evidence.missing.is_history_complete();
     let lost = is_lost.then_some(Cause::ResolvedFirst { after: None, resolve: None });
     forwarded(evidence).or_else(|| not_forwarded(evidence)).or(lost)
-}
-
-/// `None` unless tocsin is a forwarder, and no Alertmanager has accepted the alert.
-pub(super) fn unforwarded(evidence: &AlertEvidence, cause: &Cause<'_>) -> Option<Unforwarded> {
-    if !evidence.config.routing.is_forwarder() {
-        return None;
-    }
-
-    // A job's resolve after a success had no firing to lose.
-    let has_fired_and_ended = evidence.current.is_none() && !evidence.is_first_seen_resolved();
-    match cause {
-        Cause::NotAccepted { .. } | Cause::NoAlertmanager => Some(Unforwarded::Waiting),
-        Cause::RejectedUpstream { .. } => Some(Unforwarded::Lost),
-        Cause::ResolvedFirst { .. } | Cause::ExpiredDuringDowntime(_)
-            if has_fired_and_ended && evidence.missing.is_history_complete() =>
-        {
-            Some(Unforwarded::Lost)
-        }
-        _ => None,
-    }
 }
 
 /// Returns the cause if nothing was attempted or decided.

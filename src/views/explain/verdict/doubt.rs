@@ -5,6 +5,7 @@ use super::confirmation::{is_conclusive, is_miss_uncertain};
 use super::types::{Cause, Doubt, Kind};
 use crate::engine::DecisionReason;
 use crate::history::Gap;
+use crate::model::Forwarding;
 use crate::views::explain::evidence::{AlertEvidence, CurrentState};
 
 /// Returns why the result is uncertain, or `None` if it is certain.
@@ -35,7 +36,12 @@ pub(super) fn doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Optio
         Cause::Forwarded { .. } | Cause::Withheld(_) if !evidence.confirmations.is_empty() => {
             Some(Doubt::Unlogged)
         }
-        Cause::Muted(_) if evidence.is_silenced_everywhere() => local_doubt(evidence, cause),
+        Cause::Muted(_)
+            if evidence.is_silenced_everywhere()
+                || evidence.forwarding() == Forwarding::Silenced =>
+        {
+            local_doubt(evidence, cause)
+        }
         Cause::NotRouted(_) if evidence.is_routed_elsewhere() => local_doubt(evidence, cause),
         Cause::Forwarded { .. } => Some(Doubt::Alertmanagers),
         Cause::Withheld(_) if !evidence.accepted_by().is_empty() => Some(Doubt::Alertmanagers),
@@ -43,7 +49,7 @@ pub(super) fn doubt<'a>(evidence: &'a AlertEvidence, cause: &Cause<'_>) -> Optio
         Cause::Withheld(_) => forwards.then_some(Doubt::DirectDelivery),
         Cause::RelabelledAway(_) if !is_dropped_for_all(evidence) => Some(Doubt::DirectDelivery),
         // The rule engine's own copy meets the same silence and the same relabelling.
-        Cause::SilencedUpstream { .. } | Cause::RelabelledAway(_) => {
+        Cause::SilencedUpstream { .. } | Cause::SilencedInOutage | Cause::RelabelledAway(_) => {
             evidence.config.routing.rules.plan().and_then(|_| local_doubt(evidence, cause))
         }
         Cause::NotAccepted { .. } | Cause::RejectedUpstream { .. } | Cause::NoAlertmanager => {

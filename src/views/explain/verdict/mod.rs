@@ -6,12 +6,13 @@ mod confirmation;
 mod doubt;
 mod escalations;
 mod failures;
+pub(super) mod record;
 mod resolves;
 mod types;
 
 pub(super) use types::{
     Attempts, Cause, Caveat, Delivery, Doubt, Failure, Hold, Impact, Kind, MuteEffect,
-    NotEscalated, RuleKind, Unforwarded, UnsentResolve, Verdict, Wait,
+    NotEscalated, RuleKind, UnsentResolve, Verdict, Wait,
 };
 
 use super::evidence::AlertEvidence;
@@ -47,10 +48,8 @@ pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
         caveats.retain(|caveat| !matches!(caveat, Caveat::ForwardPending { .. }));
     }
     // A delivered notification stays the headline, whatever became of forwarding.
-    let unforwarded = match &cause {
-        Cause::Delivered(_) => None,
-        _ => cause::unforwarded(evidence, forwarding.as_ref().unwrap_or(&cause)),
-    };
+    let shows_forwarding =
+        evidence.config.routing.is_forwarder() && !matches!(cause, Cause::Delivered(_));
 
     Verdict {
         missed_by_shadow: confirmation::missed_by_shadow(evidence, &cause, local.as_ref()),
@@ -58,7 +57,7 @@ pub(super) fn decide(evidence: &AlertEvidence) -> Verdict<'_> {
         progress: confirmation::progress(evidence),
         unconfirmed: confirmation::unconfirmed(evidence),
         is_resolve_only: caveats::is_resolve_only(evidence, &cause),
-        unforwarded,
+        forwarded: shows_forwarding.then(|| evidence.forwarding()),
         cause,
         local,
         forwarding,

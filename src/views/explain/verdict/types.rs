@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::{DecisionReason, Disagreement, RouteOptions};
 use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
 use crate::model::{
-    Confirmation, ConfirmationState, Escalation, Matcher, Progress, Silence, Timestamp,
+    Confirmation, ConfirmationState, Escalation, Forwarding, Matcher, Progress, Silence, Timestamp,
     UpstreamMute,
 };
 use crate::views::explain::evidence::{AlertEvidence, Held, Mute, MuteKind};
@@ -37,14 +37,8 @@ pub(crate) struct Verdict<'a> {
     pub(crate) is_firing_now: bool,
     /// True if a resolve arrived without a firing, as after a job's success.
     pub(crate) is_resolve_only: bool,
-    pub(crate) unforwarded: Option<Unforwarded>,
-}
-
-/// What a forwarder does with an alert that no Alertmanager has accepted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Unforwarded {
-    Waiting,
-    Lost,
+    /// For a forwarder, unless tocsin has delivered the alert itself.
+    pub(crate) forwarded: Option<Forwarding>,
 }
 
 /// What decided.
@@ -94,6 +88,8 @@ pub(crate) enum Cause<'a> {
         id: &'a str,
         author: &'a str,
     },
+    /// The alert ended in an outage, and was silenced, so it was not delivered late.
+    SilencedInOutage,
     /// The alert is pending for these Alertmanagers. `backup` are the receivers that tocsin
     /// notifies if none accepts it.
     NotAccepted {
@@ -460,7 +456,7 @@ impl Verdict<'_> {
             | Cause::NotEscalated(NotEscalated { why: Hold::NotDue(_), .. })
             | Cause::NotAccepted { .. } => Kind::Pending,
             Cause::Muted(mute) => mute.kind.into(),
-            Cause::SilencedUpstream { .. } => Kind::Silenced,
+            Cause::SilencedUpstream { .. } | Cause::SilencedInOutage => Kind::Silenced,
             Cause::NoIntegrations(_)
             | Cause::NotRouted(_)
             | Cause::NotEscalated(_)

@@ -8,8 +8,8 @@ use super::sentences::Sentences;
 use super::text::{list, seconds, sentence};
 use crate::history::AlertHistory;
 use crate::model::{
-    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, PageReason, Silence,
-    Timestamp, UpstreamMute, truncate_for_display,
+    Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, Hold, PageReason,
+    Silence, Timestamp, UpstreamMute, truncate_for_display,
 };
 use crate::views::explain::evidence::{AlertEvidence, distinct};
 
@@ -53,7 +53,8 @@ impl Sentences<'_> {
         let facts = self.evidence.facts.as_deref();
         let mut details = self.notified(|to| facts.is_none_or(|facts| facts.page_to(to).is_none()));
         match reason {
-            PageReason::Muted(UpstreamMute::Silence(id)) => {
+            PageReason::Muted(UpstreamMute::Silence(id))
+            | PageReason::Held(Hold::Muted(UpstreamMute::Silence(id))) => {
                 details.extend(self.evidence.silence(id).map(|silence| {
                     let [by, comment] =
                         [&silence.created_by, &silence.comment].map(|it| truncate_for_display(it));

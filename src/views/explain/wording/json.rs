@@ -19,7 +19,7 @@ use crate::views::explain::response::{
     UnmatchedRule,
 };
 use crate::views::explain::verdict::{
-    Cause, Caveat, Impact, RuleKind, Verdict, decide, decide_local,
+    Cause, Caveat, Impact, RuleKind, Verdict, decide, decide_local, record,
 };
 
 /// How many other matching alerts are listed.
@@ -43,6 +43,8 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Explanation {
     let steps = distinct(routing.routes.iter().flat_map(|route| &route.path));
     let integration = |one| upstream_events::integration_state(one, evidence.facts.as_deref());
 
+    let whole = whole_verdict(evidence, &verdict, zone);
+    let has_outcome = whole.summary.outcome.is_some();
     let mut explanation = Explanation {
         alert: response::Alert {
             fingerprint: Fingerprint::of(evidence.labels()).to_string(),
@@ -53,7 +55,7 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Explanation {
             starts_at: evidence.began.to_rfc3339_millis(),
             generator_url: String::from(&*evidence.content.generator_url),
         },
-        verdict: whole_verdict(evidence, &verdict, zone),
+        verdict: whole,
         receivers: routing.receivers().iter().map(ToString::to_string).collect(),
         route: steps.into_iter().cloned().collect(),
         routes: evidence.routes().iter().map(|found| route(evidence, found)).collect(),
@@ -62,7 +64,7 @@ pub(crate) fn render(evidence: &AlertEvidence, zone: &Zone) -> Explanation {
         firings: period::firings(evidence),
         others: evidence.others.len(),
         matches: matches.collect(),
-        notes: notes(evidence, &verdict, facts_in_question(evidence).is_some(), zone),
+        notes: notes(evidence, &verdict, has_outcome, zone),
         confirmations: evidence.confirmations.states.iter().map(integration).collect(),
         alertmanager_routes: alertmanager_routes(evidence),
         unmatched: (evidence.unmatched.as_ref())
@@ -120,9 +122,10 @@ fn facts_in_question(evidence: &AlertEvidence) -> Option<FiringFacts> {
 
 fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Summary {
     let sentences = Sentences { evidence, verdict, zone };
-    let text = match facts_in_question(evidence) {
-        Some(facts) => {
-            let judgment = facts.judge();
+    let facts = facts_in_question(evidence);
+    let record = record::latest(evidence, verdict, facts.as_ref());
+    let text = match record.leading_page() {
+        Some(judgment) => {
             outcome_text(verdict, judgment.worded(), sentences.beside_outcome(judgment.reason))
         }
         None if verdict.is_resolve_only => Summary {
@@ -133,6 +136,12 @@ fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Summ
     };
     let mut summary =
         Summary { notified: verdict.is_notified(), known: verdict.doubt.is_none(), ..text };
+
+    summary.answer = (!summary.resolve_only).then(|| record.answer());
+    if let Some(late) = summary.answer.as_ref().filter(|it| it.late_seconds.is_some()) {
+        summary.text = format!("{} {}.", summary.text, late.name);
+        summary.details.push(format!("{}.", late.name));
+    }
 
     if let Some(evidence) = evidence.local.as_deref().filter(|_| !summary.resolve_only) {
         let verdict = &decide_local(evidence);

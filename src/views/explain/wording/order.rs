@@ -3,9 +3,9 @@
 use super::confirmation::Upstream;
 use super::sentences::{Sentences, not_accepted};
 use super::text::list;
-use crate::model::{PageReason, truncate_for_display};
+use crate::model::{Forwarding, PageReason, truncate_for_display};
 use crate::views::explain::evidence::Mode;
-use crate::views::explain::verdict::{Cause, Caveat, Delivery, Doubt, Kind, Unforwarded};
+use crate::views::explain::verdict::{Cause, Caveat, Delivery, Doubt, Kind};
 
 const PAGED_AGAIN: &str =
     "The backup is paged too, because an Alertmanager that is cut off may close its incident.";
@@ -52,7 +52,7 @@ impl Sentences<'_> {
     /// What the reader needs before the cause, which alone would suggest that tocsin has failed.
     fn opening(&self) -> Vec<String> {
         let mut parts = Vec::new();
-        if self.verdict.unforwarded == Some(Unforwarded::Waiting) {
+        if self.verdict.forwarded == Some(Forwarding::Pending) {
             parts.push("tocsin has stored the alert, and is retrying.".to_owned());
         }
         if let Some(acknowledgement) = self.evidence.held_back_by() {
@@ -104,7 +104,10 @@ impl Sentences<'_> {
         let mut parts = Vec::from_iter(doubt.map(|doubt| self.doubt(doubt)));
         parts.extend(self.verdict.caveats.iter().map(|caveat| self.caveat(caveat)));
         parts.extend([self.missing_resolves(), self.failed_requests(), self.deadlines()]);
-        parts.extend(self.evidence.facts.as_ref().map(|facts| facts.judge().words()));
+        // These statements lack the pagers if they are about another receiver, or about a local route.
+        let facts = self.evidence.facts.iter();
+        let untold = facts.filter(|it| self.evidence.receiver.is_some() || it.loss().is_some());
+        parts.extend(untold.map(|facts| facts.judge().words()));
         parts.extend([self.before_interruption(), self.period()]);
         parts
     }

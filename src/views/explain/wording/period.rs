@@ -11,7 +11,7 @@ use crate::history::{Outage, Page, RecordedFiring, Zone, one_per_page};
 use crate::model::{Timestamp, quote, truncate_for_display};
 use crate::views::explain::evidence::{AlertEvidence, NearMiss};
 use crate::views::explain::response::Firing;
-use crate::views::explain::verdict::Cause;
+use crate::views::explain::verdict::{Cause, record};
 
 /// How often each receiver was paged.
 fn counts(pages: &[Page]) -> BTreeMap<&str, usize> {
@@ -32,32 +32,36 @@ pub(super) fn firings(evidence: &AlertEvidence) -> Vec<Firing> {
     let all = Vec::from_iter(evidence.past.firings.iter().enumerate());
     let firings = all.chunk_by(|(_, later), (_, earlier)| later.resumes(earlier));
     let render = |parts: &[(usize, &RecordedFiring)]| {
-        let ((position, newest), (_, oldest)) = (parts.first()?, parts.last()?);
+        let ((position, newest), (index, oldest)) = (parts.first()?, parts.last()?);
         // A job's earlier successes are no firings.
         let [firing_received, resolve_received] = oldest.received_at;
         if *position > 0 && oldest.has_no_length() && firing_received == resolve_received {
             return None;
         }
 
-        let facts = evidence.past.facts.get(&newest.starts_at).filter(|_| *position > 0);
-        let facts = facts.and_then(|facts| facts.at_receiver(evidence.receiver.as_deref()));
         let firing = Firing {
             from: oldest.starts_at.to_rfc3339_millis(),
             to: newest.resolved_at.map(Timestamp::to_rfc3339_millis),
             timed_out: newest.timed_out,
-            outcome: facts.map(|facts| facts.judge().worded()),
             ..Firing::default()
         };
-        let mut pages = Vec::new();
-        for (index, _) in parts {
-            let Some(known) = evidence.earlier_pages(*index) else { return Some(firing) };
-            pages.extend(known);
+        if *position == 0 {
+            return Some(firing);
         }
-        let counts = counts(&pages);
+
+        let pages = parts.iter().map(|(index, _)| evidence.earlier_pages(*index));
+        let pages = pages.collect::<Option<Vec<_>>>().map(|all| all.concat());
+        let facts = evidence.past.facts.get(&newest.starts_at);
+        let facts = facts.and_then(|facts| facts.at_receiver(evidence.receiver.as_deref()));
+        let record = record::earlier(evidence, *index, pages.as_deref(), facts.as_ref());
+
+        let counts = pages.as_deref().map(counts);
         Some(Firing {
-            pages: Some(counts.values().copied().max().unwrap_or_default()),
-            receivers: counts.into_keys().map(String::from).collect(),
-            first_page_at: pages.last().map(|first| first.at.to_rfc3339_millis()),
+            pages: counts.as_ref().map(|all| all.values().copied().max().unwrap_or_default()),
+            receivers: counts.iter().flat_map(BTreeMap::keys).map(ToString::to_string).collect(),
+            first_page_at: pages.iter().flatten().last().map(|it| it.at.to_rfc3339_millis()),
+            answer: Some(record.answer()),
+            outcome: record.leading_page().map(|page| page.worded()),
             ..firing
         })
     };

@@ -134,6 +134,9 @@ impl Sentences<'_> {
                     host(url)
                 )
             }
+            Cause::SilencedInOutage => {
+                "The alert was silenced in Alertmanager, so it was not delivered late.".to_owned()
+            }
             Cause::NotAccepted { urls, error, backup } => {
                 not_accepted(urls, "alert", *error) + &self.if_none_does(backup)
             }

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::history::{Gap, Rule, Zone};
-use crate::model::{Progress, Timestamp, WordedOutcome, format_duration};
+use crate::model::{Forwarding, Progress, Timestamp, WordedOutcome, format_duration};
 use crate::views::explain::response::{self, Summary};
-use crate::views::explain::verdict::{Cause, Kind, Unforwarded, Verdict};
+use crate::views::explain::verdict::{Cause, Kind, Verdict};
 
 /// Longer lists of names are cut off.
 const MAX_NAMES: usize = 4;
@@ -53,10 +53,10 @@ fn label(kind: Kind, verdict: Option<&Verdict<'_>>) -> &'static str {
         Kind::Nobody | Kind::Resolved => "NOT NOTIFIED",
         Kind::Dropped => "DROPPED",
         Kind::Rejected => "REJECTED",
-        Kind::Unknown => match verdict.and_then(|verdict| verdict.unforwarded) {
-            Some(Unforwarded::Waiting) => "WAITING",
-            Some(Unforwarded::Lost) => "NOT FORWARDED",
-            None => "UNKNOWN",
+        Kind::Unknown => match verdict.and_then(|verdict| verdict.forwarded) {
+            Some(Forwarding::Pending) => "WAITING",
+            Some(Forwarding::Rejected | Forwarding::GivenUp) => "NOT FORWARDED",
+            _ => "UNKNOWN",
         },
     }
 }

@@ -4,7 +4,9 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::Activity;
-use crate::model::{PageOutcome, WordedOutcome, truncate_for_display};
+use crate::model::{
+    Hold, PageOutcome, PageReason, UpstreamMute, WordedOutcome, truncate_for_display,
+};
 use crate::views::report::coverage::{CURRENT, Periods};
 use crate::views::report::response::{Example, Got, PagedRow, Report};
 use crate::views::report::rows::{MAX_ALERTS, Tally, alertname, first, labels, shown};
@@ -25,6 +27,8 @@ struct RowKey<'a> {
     missed_minute: Option<Reverse<i64>>,
     alertname: &'a str,
     outcome: WordedOutcome,
+    /// It has the delay of a late page.
+    answer: &'a str,
     receivers: BTreeSet<&'a str>,
 }
 
@@ -32,18 +36,16 @@ impl<'a> RowKey<'a> {
     fn of(paged: &'a Paged, activity: &'a Activity) -> Self {
         let is_undue = paged.outcome == PageOutcome::NoPageDue;
         let is_missed = matches!(paged.got, Got::NoOne | Got::Local | Got::Backup) && !is_undue;
-        let (mut outcome, receivers) = (paged.firing.facts.judge().worded(), paged.receivers());
-        if matches!(paged.got, Got::Local | Got::Backup) && !paged.firing.local.is_empty() {
-            let names = Vec::from_iter(paged.firing.local.iter().map(|it| it.as_str())).join(", ");
-            outcome.reason = format!("{} A local route notified {names}.", outcome.reason);
-        }
+        let reason = paged.answer.reason.clone();
+        let outcome = WordedOutcome { reason, ..paged.firing.facts.judge().worded() };
         Self {
             is_undue,
             got: paged.got,
             missed_minute: is_missed.then(|| Reverse(paged.at.unix_seconds() / 60)),
             alertname: alertname(activity, paged.firing.alert),
             outcome,
-            receivers,
+            answer: &paged.answer.name,
+            receivers: paged.receivers(),
         }
     }
 }
@@ -97,8 +99,19 @@ fn row(activity: &Activity, key: RowKey<'_>, firings: &[&Paged]) -> PagedRow {
         first_at: firings.first().map(time).unwrap_or_default(),
         last_at: firings.last().map(time).unwrap_or_default(),
         examples: firings.iter().take(examples).map(example).collect(),
+        answer: firings.first().map(|paged| paged.answer.clone()),
+        silenced_by: firings.first().and_then(|paged| silence_author(activity, paged)),
         outcome: key.outcome,
     }
+}
+
+fn silence_author(activity: &Activity, paged: &Paged) -> Option<String> {
+    let (PageReason::Muted(UpstreamMute::Silence(id))
+    | PageReason::Held(Hold::Muted(UpstreamMute::Silence(id)))) = paged.firing.facts.judge().reason
+    else {
+        return None;
+    };
+    activity.silence_authors.get(id.as_str()).filter(|it| !it.is_empty()).map(|it| shown(it))
 }
 
 /// A wrong silence or time interval loses pages too, and only the reader can tell.
