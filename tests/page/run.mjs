@@ -1,12 +1,13 @@
 // Tests the web page in a real browser against the real program, and says what passed.
 //
-//   cargo build && npm ci && node run.mjs [html] [stories] [features] [muting] [paging] [rules] [pictures] [--save FOLDER]
+//   cargo build && npm ci && node run.mjs [html] [stories] [features] [answers] [muting] [paging] [rules] [pictures] [--save FOLDER]
 //
 // TOCSIN names the program (target/debug/tocsin), CHROMIUM the browser (/usr/bin/chromium), TOCSIN_PAGE a folder with the
 // page, which is tested without a build then.
 
 import { mkdirSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { testAnswers } from './answers.mjs';
 import { launch } from './browser.mjs';
 import { testFeatures } from './features.mjs';
 import { testForwarder } from './forwarder.mjs';
@@ -81,6 +82,7 @@ if (isWanted('stories')) await tellStories(browser, startNight, receivers, flags
 if (isWanted('features')) await testFeatures(browser, flags.save, report);
 if (isWanted('features')) await testForwarder(browser, receivers, report);
 if (isWanted('features')) await testJobs(browser, receivers, flags.save, report);
+if (isWanted('answers')) await testAnswers(browser, receivers, report);
 if (isWanted('muting')) await testMuting(browser, receivers, report);
 if (isWanted('muting')) await testSilences(browser, receivers, report);
 if (isWanted('paging')) await testPaging(browser, receivers, flags.save, report);

@@ -45,7 +45,8 @@ export async function startTocsin({ files, prefix = '', cluster = '', storage = 
   let child;
 
   const start = async () => {
-    const configs = Object.keys(files).map(name => `--config.file=${name}`);
+    if (child?.exitCode === null) return;
+    const configs = Object.keys(files).filter(name => !flags.some(flag => flag.endsWith(`=${name}`))).map(name => `--config.file=${name}`);
     const address = [`--web.listen-address=127.0.0.1:${port}`, `--web.route-prefix=${prefix || '/'}`];
     const own = [`--storage.path=${storage}`, `--cluster.listen-address=${cluster}`];
     const stdio = ['ignore', 'ignore', openSync(log, 'a')];

@@ -10,7 +10,7 @@ import { filterFor } from './matchers.js';
 import { distance, labelList, nameList, plural, safeLink, waitingFor } from './parts.js';
 import { canAcknowledge, canSilence, forwardsOnly } from './settings.js';
 import { clock, duration, now, toMs, zone } from './time.js';
-import { PAGE_OUTCOMES, routeList, verdictBox } from './verdict.js';
+import { routeList, verdictBox } from './verdict.js';
 
 const EVENTS_SHOWN = 30;
 const FIRINGS_SHOWN = 5;
@@ -33,6 +33,7 @@ export function panelClosed({ view, params }) {
 
 export function alertPanel(feed, { view, params }) {
   const answer = feed.get('alert');
+  const absence = !answer.isWaiting && answer.error && answer.body?.verdict;
   const closed = panelClosed({ view, params });
   const time = toMs(params.get('time')) || undefined;
   const present = html`<a href=${linkTo(view, params, { time: null })}>Show the current state</a>`;
@@ -45,7 +46,7 @@ export function alertPanel(feed, { view, params }) {
         <a class="button quiet" aria-label="Close" title="Close (Esc)" href=${closed}>${icon('close')}</a>
       </div>
       ${time && html`<p class="as-of">As of <b>${clock(time)}</b>. ${present}</p>`}
-      ${answer.data && !answer.isWaiting ? content(answer.data, feed, time, { view, params }) : waitingFor(answer)}
+      ${answer.data && !answer.isWaiting ? content(answer.data, feed, time, { view, params }) : absence ? verdictBox(absence, time) : waitingFor(answer)}
     </aside>
   `;
 }
@@ -66,7 +67,7 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
   const shownEvents = events.filter(({ kind }) => kind !== 'accepted' || !verdict.pageOutcome);
   const usedRoutes = routes.filter(({ fallback }) => !fallback || alert.stranded || verdict.fallback);
   const timeline = [...next.map(item => nextItem(item, time)), ...shownEvents.map(item => eventItem(item, time))];
-  const earlier = firings.slice(1).map(item => firingItem(item, address, verdict));
+  const earlier = firings.slice(1).map(item => firingItem(item, address));
   return html`
     <h2>${icon(labels.severity, labels.severity)}<span>${labels.alertname ?? 'Unnamed alert'}</span></h2>
     <p class="summary" dir="auto">${linkify(summary ?? '')}</p>
@@ -116,14 +117,12 @@ function firingLength({ from, to }, time = now()) {
   return to ? `fired for ${duration(length)}` : length < 0 ? `starts in ${duration(-length)}` : `firing for ${duration(length)}`;
 }
 
-/** Where firings have outcomes, one from an older release may have paged without a record. */
-function firingItem(firing, { view, params }, { pageOutcome }) {
-  const { from, to, pages, receivers = [] } = firing;
-  const outcome = pages ? `${plural(pages, 'page')}: ${nameList(receivers, 2)}` : pages === 0 && !pageOutcome && 'no page';
+function firingItem(firing, { view, params }) {
+  const { from, to, pages, receivers = [], answer } = firing;
   return html`
     <li>
       <span><a href=${linkTo(view, params, { time: to ?? from })}>${clock(from)}</a>${to && `, ${firingLength(firing)}`}</span>
-      <span title=${firing.pageReason}>${PAGE_OUTCOMES[firing.pageOutcome]?.name ?? outcome}</span>
+      <span title=${answer.reason}>${answer.name}${pages > 0 && `, ${plural(pages, 'page')}: ${nameList(receivers, 2)}`}</span>
     </li>
   `;
 }

@@ -128,7 +128,7 @@ function alertmanagerRow(one) {
       <th scope="row">${hostOf(one.alertmanager)} ${one.tocsin && html`<small>tocsin</small>`} ${one.entry && html`<small>${one.entry}</small>`}</th>
       <td data-name="State">${state(one.findings, one.failing ? { status: 'failed', message: lastAnswer?.error || 'No response' } : usual)}</td>
       <td data-name="Last attempt" class="one-line"><div>${ago(lastAnswer?.at) ?? 'None'}${retry}</div></td>
-      <td data-name="Pending" class="number">${number(one.outcomes.pending)} ${one.late.pending > 0 && html`<small>${one.late.pending} late</small>`}</td>
+      <td data-name="Pending" class="number">${number(one.outcomes.pending)} ${one.late.pending > 0 && html`<small>${one.late.pending} late</small>`}${one.holdsResolves && !one.failing && html`<small>Resolves are held on purpose</small>`}</td>
       <td data-name="Rejected" class="number">${number(one.outcomes.rejected)}</td>
     </tr>
   `;

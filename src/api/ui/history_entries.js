@@ -24,6 +24,7 @@ import { clock, duration, toMs } from './time.js';
  * @property {string[]} integrations
  * @property {string} why
  * @property {string} reason
+ * @property {{ name: string }} [answer] Set if it stands for one firing.
  * @property {number} attempts
  * @property {string} [lastError]
  * @property {string[]} [warnings]
@@ -169,7 +170,7 @@ function result(entry) {
     times && `${number(times)} times since ${clock(firstAt)}`,
   ];
   return html`
-    <span title=${targets(entry).join(', ')}>${isWaiting(entry) ? 'Waiting' : (OUTCOMES[outcome] ?? outcome)}${entry.receivers.length > 0 && ': '}<b>${nameList(targets(entry), 3)}</b></span>
+    <span title=${targets(entry).join(', ')}>${isWaiting(entry) ? 'Waiting' : (entry.answer?.name ?? OUTCOMES[outcome] ?? outcome)}${entry.receivers.length > 0 && ': '}<b>${nameList(targets(entry), 3)}</b></span>
     <small>${details.filter(Boolean).join(' · ')}</small>
     <small class="error">${problem(entry)}</small>
   `;

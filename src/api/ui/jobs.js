@@ -14,6 +14,7 @@ const FIRST_ROWS = 20;
  * @property {string} matchers
  * @property {string | null} lastRunAt
  * @property {boolean | null} failed
+ * @property {string | null} summary That of the failure, with the exit status.
  * @property {string} dueAt
  * @property {boolean} overdue
  */
@@ -59,10 +60,10 @@ function jobRow(job) {
 }
 
 /** @param {Job} job */
-function result({ lastRunAt, failed, matchers, overdue }) {
+function result({ lastRunAt, failed, summary, matchers, overdue }) {
   if (failed) {
     const line = findingLine({ status: 'failed', message: 'Failed' });
-    return html`${line}<small><a href=${linkTo('alerts', { filter: matchers })}>Show the alert</a></small>`;
+    return html`${line}${summary && html`<small><bdi>${summary}</bdi></small>`}<small><a href=${linkTo('alerts', { filter: matchers })}>Show the alert</a></small>`;
   }
   if (!lastRunAt) {
     const line = findingLine({ status: 'unknown', message: 'No run seen yet' });

@@ -5,7 +5,7 @@ import { linkHere, linkTo, openLink, replaceLink } from './address.js';
 import { icon } from './icons.js';
 import { filterFor, printMatchers } from './matchers.js';
 import { loadStyles } from './on_demand.js';
-import { number, plural, waitingFor, withCode } from './parts.js';
+import { nameList, number, plural, waitingFor, withCode } from './parts.js';
 import { barTable, figure, hourChart } from './report_charts.js';
 import { differingFirst, ownLabels, plainLabels } from './row_labels.js';
 import { fieldHints, readField, resetFields } from './search.js';
@@ -33,13 +33,17 @@ import { PAGE_OUTCOMES } from './verdict.js';
  * @property {string[]} pagedInstead
  * @property {boolean} [pager] False if pagers are named and this integration is not one.
  *
- * @typedef {import('./verdict.js').Outcome & { alertname: string, firings: number, lastAt: string, examples: { labels: Labels }[] }} Paged
+ * @typedef {import('./verdict.js').Outcome & { alertname: string, firings: number, lastAt: string, examples: { labels: Labels }[], answer: { name: string, lateSeconds?: number }, silencedBy?: string }} Paged
  * @typedef {{ at: string, receiver: string, alertname: string, alerts: number }} FallbackPage
- * @typedef {{ alertmanager: string, since: string, until: string | null, ongoing: boolean, error: string }} Outage
+ * @typedef {{ pager: string, since: string, until: string | null, firings: number }} PagerOutage
+ * @typedef {{ alertname: string, firings: number, lastAt: string, lateSeconds: number }} Late
+ * @typedef {{ alertmanager: string, others?: string[], since: string, until: string | null, ongoing: boolean, error: string }} Outage
  *
  * @typedef {object} Report
  * @property {Pick<Report, 'totals' | 'hours' | 'receivers' | 'alerts' | 'more'>} [paging] Only the pagers and the fallback.
  * @property {Outage[]} [outages]
+ * @property {PagerOutage[]} pagerOutages
+ * @property {Late[]} forwardedLate
  * @property {FallbackPage[]} fallbackPages
  * @property {string} since
  * @property {string} until
@@ -258,8 +262,12 @@ function outcomeTiles(counts) {
  * What was not delivered, which a review starts with.
  * @param {Report} data
  */
-function failures({ shouldHavePaged, problems, outages = [], fallbackPages, totals, more }) {
-  const outageCard = outages.length > 0 && card('Alertmanager outages', rows(outages.map(outageRow)), totals.pages, more.outages);
+function failures({ shouldHavePaged, problems, outages = [], pagerOutages, forwardedLate, fallbackPages, totals, more }) {
+  const outageCard = html`
+    ${forwardedLate.length > 0 && card('Forwarded late', rows(forwardedLate.map(lateRow)), totals.firings, more.forwardedLate)}
+    ${outages.length > 0 && card('Alertmanager outages', rows(outages.map(outageRow)), totals.pages, more.outages)}
+    ${pagerOutages.length > 0 && card('Pager outages', rows(pagerOutages.map(pagerOutageRow)), totals.pages)}
+  `;
   if (!shouldHavePaged)
     return html`
       ${(seesNotifications || problems.length > 0) && card('Late or not delivered', rows(problems.map(problemRow)), totals.undelivered, more.problems)}
@@ -280,10 +288,21 @@ function rows(items) {
 }
 
 /** @param {Outage} outage */
-function outageRow({ alertmanager, since, until, ongoing, error }) {
+function outageRow({ alertmanager, others = [], since, until, ongoing, error }) {
   const open = ongoing ? 'Still down' : 'Down until it left discovery';
   const outcome = until ? `Down for ${duration(toMs(until) - toMs(since))}` : open;
-  return listRow('outage', since, alertmanager.replace(/^https?:\/\//, ''), [outcome, error]);
+  return listRow('outage', since, nameList([alertmanager, ...others].map(url => url.replace(/^https?:\/\//, '')), 3), [outcome, error]);
+}
+
+/** @param {PagerOutage} outage */
+function pagerOutageRow({ pager, since, until, firings }) {
+  const outcome = until ? `Failed for ${duration(toMs(until) - toMs(since))}` : 'No page since';
+  return listRow('outage', since, pager, [outcome, `Alertmanager's requests failed for ${plural(firings, 'firing')}`]);
+}
+
+/** @param {Late} row */
+function lateRow({ alertname, firings, lastAt, lateSeconds }) {
+  return listRow('warning', lastAt, alertCell({ at: lastAt, alertname, alerts: firings }, 'firing'), [`${seconds(lateSeconds)} late`]);
 }
 
 /** @param {FallbackPage} page */
@@ -367,10 +386,10 @@ function card(title, body, total, omitted = 0) {
 }
 
 /** @param {Paged} row */
-function pagedRow({ pageOutcome, pageTone, pageReason, alertname, firings, lastAt, examples }) {
+function pagedRow({ pageOutcome, pageTone, pageReason, alertname, firings, lastAt, examples, answer, silencedBy }) {
   const { name, picture } = PAGE_OUTCOMES[pageOutcome];
   const subject = alertCell({ at: lastAt, alertname, alerts: firings }, 'firing', firings === 1 ? examples[0]?.labels : undefined);
-  return listRow(picture, lastAt, subject, [html`<b>${name}</b>`, withCode(pageReason)], pageTone);
+  return listRow(picture, lastAt, subject, [html`<b>${answer.lateSeconds ? answer.name : name}</b>`, [withCode(pageReason), silencedBy && ` ${silencedBy} created it.`]], pageTone);
 }
 
 /** @param {Problem} problem */

@@ -17,7 +17,7 @@ export const routes = {
   show: (feed, { params }) => {
     const answer = feed.get('routes');
     if (!answer.data) return waitingFor(answer);
-    const { tree, matched, notifies, alertmanagers, localRoutes, hints, answer: sentences } = answer.data;
+    const { tree, matched, muted, notifies, alertmanagers, localRoutes, hints, answer: sentences } = answer.data;
     const type = event => replaceLink(linkHere({ filter: event.target.value, relabeled: null }));
     return html`
       <div class="title"><h1>Routes</h1></div>
@@ -29,7 +29,7 @@ export const routes = {
       <div class="hints" role="status">${hints.map(caution)}${sentences.map(text => html`<p>${text}</p>`)}</div>
       ${alertmanagers.map((one, index) => routeTable(alertmanagerTitle(index, alertmanagers.length), one))}
       ${localRoutes && routeTable("tocsin's local routes", localRoutes)}
-      ${tree && routeTable(ownTitle(notifies, alertmanagers), { tree, matched })}
+      ${tree && routeTable(ownTitle(notifies, alertmanagers), { tree, matched, muted })}
       ${notifies === 'fallback' && !alertmanagers.length && html`<p class="faint">tocsin has not read Alertmanager's routes.</p>`}
     `;
   },
@@ -44,30 +44,32 @@ function ownTitle(notifies, alertmanagers) {
   return alertmanagers.length > 0 && 'tocsin';
 }
 
-function routeTable(title, { tree, matched }) {
+function routeTable(title, { tree, matched, muted }) {
   return html`
     ${title && html`<h2 class="section">${title}</h2>`}
     <table class="tree">
       <thead>
         <tr><th>Matchers</th><th>Receiver</th><th>Group by</th><th>Group wait</th><th>Group interval</th><th>Repeat interval</th></tr>
       </thead>
-      <tbody>${routeRows(tree, matched, 0)}</tbody>
+      <tbody>${routeRows(tree, matched, muted, 0)}</tbody>
     </table>
   `;
 }
 
-function routeRows(route, matched, depth) {
+function routeRows(route, matched, mutedNow, depth) {
   const isMatched = matched.includes(route.id);
+  const isMuted = mutedNow.includes(route.id);
   const muted = name => html`<small>${icon('muted')}muted by ${name}</small>`;
   const active = name => html`<small>${icon('muted')}active only during ${name}</small>`;
   const row = html`
-    <tr class="depth-${Math.min(depth, DEEPEST)} ${isMatched ? 'matched' : ''}" data-tone=${route.discards ? 'gray' : 'green'}>
+    <tr class="depth-${Math.min(depth, DEEPEST)} ${isMatched ? 'matched' : ''}" data-tone=${route.discards || isMuted ? 'gray' : 'green'}>
       <td>
         <code>${route.matchers || 'all alerts'}</code>
         ${route.continue && html`<small>continue: true</small>`}
       </td>
       <td>
-        ${isMatched && icon(route.discards ? 'none' : 'notified', 'Matched')}<b>${route.receiver}</b>
+        ${isMatched && icon(route.discards ? 'none' : isMuted ? 'muted' : 'notified', 'Matched')}<b>${route.receiver}</b>
+        ${isMuted && html`<small>muted now</small>`}
         ${route.discards && html`<small>no integrations</small>`}
         ${route.pager && html`<small>${icon('alerts')}pager</small>`}
         ${route.muteTimeIntervals.map(muted)}${route.activeTimeIntervals.map(active)}
@@ -78,5 +80,5 @@ function routeRows(route, matched, depth) {
       <td>${route.repeatInterval}</td>
     </tr>
   `;
-  return [row, ...route.routes.flatMap(child => routeRows(child, matched, depth + 1))];
+  return [row, ...route.routes.flatMap(child => routeRows(child, matched, mutedNow, depth + 1))];
 }
