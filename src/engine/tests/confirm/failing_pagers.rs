@@ -1,10 +1,12 @@
 //! A failing pager under `--delivery.pagers`, with the notification log and without it.
 
+use serde_json::json;
+
 use super::must_page::{route, routing};
 use super::storms::push_storm;
 use crate::confirm::{NoLog, Series, SeriesCounts};
 use crate::engine::tests::sim::{Answer, START, matcher, root, secs};
-use crate::engine::tests::world::{Link, MINUTE, NOTHING, World, labels_of};
+use crate::engine::tests::world::{Link, MINUTE, NOTHING, Views, World, labels_of};
 use crate::engine::{DeliveryInput, Input, PlanDefinition, RouteDefinition};
 use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Timestamp};
 
@@ -687,4 +689,44 @@ fn only_a_recent_delivery_spares_a_failing_pager_its_short_deadline() {
         world.run(9);
         assert_eq!(world.pages(), [page]);
     }
+}
+
+#[test]
+fn an_earlier_firings_page_confirms_nothing_while_its_pager_fails() {
+    for (answer, pages) in [(Answer::Ok, 0), (Answer::Refuse, 1)] {
+        let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
+        world.fire("a");
+        world.fire("standing");
+        world.run(2);
+
+        // The log keeps the first page, and another group shows whether the pager works.
+        world.answer("team", answer);
+        world.resolve("a");
+        world.run(3);
+        world.fire("a");
+        world.fire("apart");
+        world.run(12);
+        assert_eq!(pages_for(&world, "a"), pages, "{:?} {:?}", world.states("a"), warnings(&world));
+        assert_eq!(pages_for(&world, "standing"), 0, "its own page still counts");
+    }
+}
+
+#[test]
+fn the_report_has_the_pagers_outage_and_how_late_it_paged() {
+    let mut world = site(Setup::Log, &config("slack"), Answer::Refuse);
+    world.has_backup = false;
+    world.start_without_data();
+    let mut views = Views::attach(&mut world);
+    world.fire("a");
+    world.run(8);
+    world.answer("team", Answer::Ok);
+    world.run(13);
+
+    let report = views.report(&mut world);
+    let [from, until] = [30, 10 * MINUTE + 30].map(|it| (START + secs(it)).to_rfc3339_millis());
+    let outage = json!({ "pager": "team (webhook)", "since": from, "until": until, "firings": 1 });
+    assert_eq!(report["pagerOutages"], json!([outage]));
+    let answer = &report["shouldHavePaged"][0]["answer"];
+    assert_eq!(answer["name"], "Paged 10m late", "{report:#}");
+    assert_eq!(views.explain(&mut world, "a", None)["verdict"]["answer"], *answer);
 }

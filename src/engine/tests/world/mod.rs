@@ -51,7 +51,7 @@ use super::simulation::process::Time;
 use super::stages::silence;
 use crate::confirm::{Confirmer, Question};
 use crate::daemon;
-use crate::engine::{DeliveryInput, Input, PlanDefinition, Report};
+use crate::engine::{DeliveryInput, Input, PlanDefinition, Report, SilenceNote};
 use crate::model::{Destination, RelabelConfig, Timestamp};
 
 pub(super) const STEP: u64 = 5;
@@ -293,7 +293,14 @@ impl World {
     /// Likewise, and the sidecars that run copy the silence at once.
     pub(super) fn copy_silence(&mut self, name: &str, second: u64) -> DeliveryInput {
         let event = self.silence(name, second);
-        self.running().for_each(|it| drop(it.handle(Input::Delivery(event.clone()))));
+        for sidecar in self.running() {
+            let entries = sidecar.engine.delivery().silences().table().owners().entries();
+            let listed =
+                entries.into_iter().map(|entry| (format!("{name}-{second}").into(), entry));
+            let note = SilenceNote { listed: listed.collect(), ..SilenceNote::default() };
+            sidecar.handle(Input::Delivery(DeliveryInput::SilenceNote(note)));
+            sidecar.handle(Input::Delivery(event.clone()));
+        }
         event
     }
 

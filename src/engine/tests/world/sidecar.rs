@@ -199,12 +199,16 @@ impl World {
 
     /// Applies the flags and the configuration, with new forwarders and a new confirmer.
     pub(crate) fn start(&mut self) {
-        if self.recorded.is_some() {
-            self.sidecar.engine.set_report_level(ReportLevel::Changes);
-        }
+        self.report_changes();
         self.confirmer = rounds::confirmer(&self.flags, self.sidecar_time());
         self.reconnect();
         (0..self.sidecars().count()).for_each(|index| self.restart_polls(index));
+    }
+
+    fn report_changes(&mut self) {
+        if self.recorded.is_some() {
+            self.sidecar.engine.set_report_level(ReportLevel::Changes);
+        }
     }
 
     /// Replaces the forwarders, so that they retry at once. A scenario's times then do not depend
@@ -239,6 +243,7 @@ impl World {
         let (now, has_exited) = (self.now(), self.sidecar.down != Some(Downtime::Frozen));
         self.sidecar.come_up(now);
         if has_exited {
+            self.report_changes();
             self.confirmer = rounds::confirmer(&self.flags, self.sidecar_time());
             self.start_sidecar(0);
             self.restart_polls(0);

@@ -37,7 +37,9 @@ impl Views {
         };
         world.recorded = Some(vec![(START, Report::Configured)]);
         world.start();
-        world.confirm();
+        if world.flags.confirm {
+            world.confirm();
+        }
         Self {
             history: History::start(&settings, Rules::default(), false).unwrap(),
             rules: Rules::for_test(None, world.sidecar.engine.delivery().plan().cloned(), true),
@@ -66,6 +68,12 @@ impl Views {
         }
     }
 
+    /// Returns true if the history has a firing of the alert that had arrived by `at`.
+    pub(crate) fn knows(&mut self, world: &mut World, name: &str, at: Option<Timestamp>) -> bool {
+        self.write(world);
+        !self.history.alerts(&by_name(name), at).unwrap().is_empty()
+    }
+
     /// Explains the alert's latest firing as of `at`.
     pub(crate) fn explain(
         &mut self,
@@ -81,8 +89,8 @@ impl Views {
             history: Some(self.history.clone()),
             rules: self.rules.clone(),
             alertmanager_plans: paging.plans().cloned().collect(),
-            confirmations: Some(world.confirmer.states()),
-            paging: Some(paging),
+            confirmations: world.flags.confirm.then(|| world.confirmer.states()),
+            paging: world.flags.confirm.then_some(paging),
             logs_read_at: Some(now),
             has_failed_reload: false,
             drops: Vec::new(),
@@ -95,8 +103,8 @@ impl Views {
             has_peers: false,
             has_failed_peers: false,
         };
-        let matchers = Matchers::from(vec![matcher(&format!("name={name}")).compile().unwrap()]);
-        let evidence = gather(&sources, &Question { matchers, at, ..Question::default() }).unwrap();
+        let question = Question { matchers: by_name(name), at, ..Question::default() };
+        let evidence = gather(&sources, &question).unwrap();
         json!(render(&evidence, &Zone::named(None)))
     }
 
@@ -114,15 +122,19 @@ impl Views {
             since: START,
             until: world.sidecar.now + secs(1),
             pagers: paging.flags().pagers.clone(),
-            scope: Scope { paging: Some(paging), ..Scope::default() },
+            scope: Scope { paging: world.flags.confirm.then_some(paging), ..Scope::default() },
             zone: Zone::named(None),
             rules: self.rules.clone(),
-            confirms: true,
+            confirms: world.flags.confirm,
             alertmanagers: Vec::new(),
             has_peers: false,
         };
         json!(report(&self.history, &request).unwrap())
     }
+}
+
+fn by_name(name: &str) -> Matchers {
+    Matchers::from(vec![matcher(&format!("name={name}")).compile().unwrap()])
 }
 
 impl Drop for Views {

@@ -10,6 +10,7 @@
 //! | What is a harm? | `checker` |
 //! | Which harms are no fault of tocsin's? | `exemptions` |
 //! | Do local routes and a backup disturb each other? | `two_roots` |
+//! | Do the views tell the truth? | `views` |
 //!
 //! Times are seconds since the start of a run.
 
@@ -25,6 +26,7 @@ pub(super) mod setup;
 mod tally;
 mod tampering;
 mod two_roots;
+mod views;
 
 use std::sync::Mutex;
 
@@ -68,17 +70,21 @@ fn no_harm_is_tocsins_fault() {
     }
 }
 
-/// `TOCSIN_CASES` selects others than all, as `17` or `0..2000`.
+/// `TOCSIN_CASES` selects other cases than the `usual` ones, as `17` or `0..2000`.
+fn selected(usual: impl Iterator<Item = u64>) -> impl Iterator<Item = u64> {
+    let numbers = |part: &str| match part.split_once("..") {
+        Some((from, to)) => from.parse().unwrap()..to.parse().unwrap(),
+        None => part.parse().map(|number: u64| number..number + 1).unwrap(),
+    };
+    let chosen =
+        std::env::var("TOCSIN_CASES").map(|all| all.split(',').flat_map(numbers).collect());
+    chosen.unwrap_or_else(|_| Vec::from_iter(usual)).into_iter()
+}
+
 #[test]
 #[ignore = "long"]
 fn long_search() {
-    let selected = std::env::var("TOCSIN_CASES").unwrap_or_else(|_| format!("0..{CASES}"));
-    let numbers = selected.split(',').flat_map(|part| match part.split_once("..") {
-        Some((from, to)) => from.parse().unwrap()..to.parse().unwrap(),
-        None => part.parse().map(|number: u64| number..number + 1).unwrap(),
-    });
-
-    let tally = search(numbers, std::thread::available_parallelism().unwrap().get());
+    let tally = search(selected(0..CASES), std::thread::available_parallelism().unwrap().get());
     println!("{}\n\n{}", tally.repeats(), tally.excuses());
     tally.assert_clean();
 }

@@ -31,14 +31,14 @@ pub(crate) struct Message {
 pub(crate) struct Played {
     pub(crate) pager: Vec<Message>,
     pub(super) switch: Vec<Message>,
-    /// What the local receiver or the backup got.
-    pub(super) own: Vec<Message>,
-    /// Those of them that the backup got.
+    pub(super) local: Vec<Message>,
     pub(super) backup: Vec<Message>,
     /// Each summary of `PagesMissed`, with its time.
     pub(super) missed: Vec<(u64, String)>,
     /// The firings that tocsin has accepted, by their source's name and their index.
     pub(super) accepted: BTreeSet<(String, usize)>,
+    /// When an Alertmanager has applied each alert.
+    pub(super) forwarded: Vec<(u64, String)>,
     /// The alerts that an Alertmanager has accepted as late.
     pub(super) sent_late: BTreeSet<String>,
     /// The jobs that a replica lacks just before the pause.
@@ -61,14 +61,19 @@ pub(crate) fn observe(script: &Script) -> Observed {
     let undisturbed = Script { setup, ..script.clone() };
     Observed {
         tocsin: play(script).0,
-        direct: Run::new(script, Path::Direct).play().0,
-        reference: Run::new(&undisturbed, Path::Reference).play().0,
+        direct: Run::new(script, Path::Direct).play(&mut |_| ()).0,
+        reference: Run::new(&undisturbed, Path::Reference).play(&mut |_| ()).0,
     }
 }
 
 /// Plays it through tocsin. Also returns the world at the end.
 pub(crate) fn play(script: &Script) -> (Played, World) {
-    Run::new(script, Path::Tocsin).play()
+    Run::new(script, Path::Tocsin).play(&mut |_| ())
+}
+
+/// Plays it through tocsin, and shows the world to `watcher` at the start and after each step.
+pub(super) fn watch(script: &Script, watcher: &mut dyn FnMut(&mut World)) -> Played {
+    Run::new(script, Path::Tocsin).play(watcher).0
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -112,12 +117,13 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn play(mut self) -> (Played, World) {
+    fn play(mut self, watcher: &mut dyn FnMut(&mut World)) -> (Played, World) {
         let script = self.script;
         let twin = (script.setup.recipe == Recipe::Pair).then_some(Which::Twin);
         let engines = [Which::First, Which::Bypass].into_iter().chain(twin);
         let mut engines = Vec::from_iter(engines.map(|it| RuleEngine::new(script, it)));
 
+        watcher(&mut self.world);
         for second in (0..script.end).step_by(script.step as usize) {
             self.inspect(second);
             if self.path != Path::Reference {
@@ -130,6 +136,7 @@ impl<'a> Run<'a> {
             if self.path == Path::Tocsin && self.world.elapsed().is_multiple_of(STEP) {
                 self.world.finish_step();
                 self.collect_own();
+                watcher(&mut self.world);
             }
         }
 
@@ -278,9 +285,11 @@ impl<'a> Run<'a> {
     fn collect_own(&mut self) {
         let sidecar: &mut Sim = &mut self.world.sidecar;
         let offset = sidecar.clock_offset;
-        let pages = sidecar.sent.iter().filter(|it| it.notification.backup);
-        self.played.backup.extend(pages.filter_map(|it| message(it, None, offset)));
-        self.played.own.extend(sidecar.sent.drain(..).filter_map(|it| message(&it, None, offset)));
+        for sent in sidecar.sent.drain(..) {
+            let Played { local, backup, .. } = &mut self.played;
+            if sent.notification.backup { backup } else { local }
+                .extend(message(&sent, None, offset));
+        }
 
         for Sent { at, notification, .. } in sidecar.pages_missed.drain(..) {
             let summaries = notification.alerts.iter().map(|it| it.summary().to_owned());
@@ -289,7 +298,7 @@ impl<'a> Run<'a> {
     }
 
     fn collect(&mut self) {
-        let Played { pager, switch, sent_late, .. } = &mut self.played;
+        let Played { pager, switch, sent_late, forwarded, .. } = &mut self.played;
         for Alertmanager { sim, tenant, accepted, .. } in &self.world.alertmanagers {
             for sent in &sim.sent {
                 let is_switch = *sent.notification.integration.receiver == *SWITCH;
@@ -297,6 +306,9 @@ impl<'a> Run<'a> {
                 received.extend(message(sent, *tenant, Duration::ZERO));
             }
 
+            for (at, .., alerts) in accepted {
+                forwarded.extend(alerts.iter().map(|it| (seconds(*at), it.name().to_owned())));
+            }
             let alerts = accepted.iter().flat_map(|(.., alerts)| alerts);
             let late = alerts.filter(|it| it.is_marked_late());
             sent_late.extend(late.map(|it| it.name().to_owned()));

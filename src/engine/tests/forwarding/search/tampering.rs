@@ -24,7 +24,7 @@ fn tamper(harm: Harm, story: &Story<'_>, changed: &mut Observed) -> bool {
     match harm {
         Harm::LostPage => {
             played.pager.retain(|it| !is_first_act(it));
-            played.own.clear();
+            played.backup.clear();
             played.missed.clear();
             return story.reference.page_in(&(0..ending)).is_some();
         }
@@ -43,7 +43,7 @@ fn tamper(harm: Harm, story: &Story<'_>, changed: &mut Observed) -> bool {
         }
         Harm::NeedlessBackupPage if story.script.setup.own == Own::Backup => {
             played
-                .own
+                .backup
                 .extend([message(source, ending + 40, true), message(source, ending + 100, false)]);
         }
         _ => return false,

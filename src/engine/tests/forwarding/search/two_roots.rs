@@ -21,13 +21,13 @@ fn lines(messages: &[Message]) -> BTreeSet<String> {
 fn differences(script: &Script) -> Vec<String> {
     let [local, backup, both] =
         [Own::LocalRoutes, Own::Backup, Own::Both].map(|it| played(script, it));
-    assert!(!local.own.is_empty() && local.backup.is_empty());
+    assert!(!local.local.is_empty() && local.backup.is_empty());
     let missed = |it: &Played| BTreeSet::from_iter(it.missed.iter().map(|it| format!("{it:?}")));
 
     let mut found = Vec::new();
     for (receiver, alone, together) in [
-        ("local", lines(&local.own), &lines(&both.own) - &lines(&both.backup)),
-        ("backup", lines(&backup.own), lines(&both.backup)),
+        ("local", lines(&local.local), lines(&both.local)),
+        ("backup", lines(&backup.backup), lines(&both.backup)),
         ("PagesMissed", missed(&backup), missed(&both)),
         ("pager", lines(&backup.pager), lines(&both.pager)),
         ("switch", lines(&backup.switch), lines(&both.switch)),
@@ -58,5 +58,5 @@ fn each_root_notifies_as_if_it_were_alone() {
 #[test]
 #[ignore = "long"]
 fn long_each_root_notifies_as_if_it_were_alone() {
-    assert_same((0..CASES).step_by(7));
+    assert_same(super::selected((0..CASES).step_by(7)));
 }

@@ -103,9 +103,9 @@ impl<'a> Story<'a> {
         let (received, direct) = match receiver {
             Receiver::Pager => (notices(&observed.tocsin.pager), &observed.direct),
             // No fault of an Alertmanager excuses these.
-            Receiver::Local => (notices(&observed.tocsin.own), &observed.reference),
+            Receiver::Local => (notices(&observed.tocsin.local), &observed.reference),
             Receiver::Backup => (
-                Notices::new(&observed.tocsin.own, &source.name, &source.name),
+                Notices::new(&observed.tocsin.backup, &source.name, &source.name),
                 &observed.reference,
             ),
         };

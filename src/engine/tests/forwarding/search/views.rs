@@ -1,0 +1,271 @@
+//! Asks every view about every firing: during each fault, after it, and at the end. No answer may
+//! contradict another, or what the receivers have got.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use serde_json::Value;
+
+use super::cases::{self, CASES};
+use super::run::{Message, Played, watch};
+use super::script::{Kind, Role, Script};
+use super::setup::{Own, Recipe};
+use super::spread;
+use crate::engine::tests::sim::START;
+use crate::engine::tests::world::{Disturbance, Part, STEP, Views, World};
+use crate::model::Timestamp;
+use crate::seeds;
+
+/// What the views have said of one firing.
+#[derive(Debug)]
+struct Said {
+    name: String,
+    asked_at: u64,
+    /// From its start to the next firing's.
+    period: Range<u64>,
+    has_ended: bool,
+    outcome: String,
+}
+
+#[derive(Default)]
+struct Interview {
+    said: Vec<Said>,
+    contradictions: Vec<String>,
+}
+
+fn time(value: &Value) -> Option<Timestamp> {
+    value.as_str().map(|text| Timestamp::parse(text).unwrap())
+}
+
+fn second(value: &Value) -> u64 {
+    time(value).unwrap().since(START).as_secs()
+}
+
+fn outcome(of: &Value) -> &str {
+    of["answer"]["outcome"].as_str().unwrap_or_default()
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+impl Interview {
+    fn ask(&mut self, script: &Script, views: &mut Views, world: &mut World) {
+        let report = views.report(world);
+        for source in script.sources.iter().filter(|it| it.role != Role::Switch) {
+            let first = self.said.len();
+            if views.knows(world, &source.name, None) {
+                self.explain(&source.name, views, world);
+                self.compare_history(&source.name, views, world);
+                self.compare_report(&source.name, first, &report, script.setup.own);
+            }
+        }
+    }
+
+    /// The list of earlier firings must agree with each one's own panel.
+    fn explain(&mut self, name: &str, views: &mut Views, world: &mut World) {
+        let (asked_at, latest) = (world.elapsed(), views.explain(world, name, None));
+        let mut next = u64::MAX;
+        for (index, firing) in list(&latest["firings"]).iter().enumerate() {
+            let (start, end) = (second(&firing["from"]), time(&firing["to"]));
+            let said = outcome(if index == 0 { &latest["verdict"] } else { firing });
+
+            // A firing that began as the previous one ended would answer for both.
+            if let Some(end) = end.filter(|end| {
+                end.since(START).as_secs() + STEP < next && views.knows(world, name, Some(*end))
+            }) {
+                let panel = views.explain(world, name, Some(end));
+                let is_same = list(&panel["firings"])[0]["from"] == firing["from"];
+                if is_same && !is_alike(said, outcome(&panel["verdict"])) {
+                    self.contradict(
+                        world,
+                        name,
+                        &format!("{said}, but its panel"),
+                        &panel["verdict"],
+                    );
+                }
+            }
+
+            let (name, period) = (name.to_owned(), start..std::mem::replace(&mut next, start));
+            let (has_ended, outcome) = (end.is_some(), said.to_owned());
+            self.said.push(Said { name, asked_at, period, has_ended, outcome });
+        }
+    }
+
+    /// Each row that stands for a firing must agree with the panel that it opens.
+    fn compare_history(&mut self, name: &str, views: &mut Views, world: &mut World) {
+        let found = views.get(world, "history", &format!("firings=true&filter=name%3D{name}"));
+        for row in list(&found["events"]) {
+            let is_waiting = row["why"] == "waiting";
+            let allowed = match row["outcome"].as_str().unwrap() {
+                "not_forwarded" if is_waiting => vec!["waiting", "notified"],
+                "not_forwarded" => vec!["not_forwarded", "notified"],
+                _ if row["answer"].is_object() => vec![outcome(row)],
+                _ => continue,
+            };
+
+            let at = time(&row["answeredAt"]).filter(|_| !is_waiting && row["why"] != "firing");
+            let panel = &views.explain(world, name, at)["verdict"];
+            if !allowed.iter().any(|it| is_alike(it, outcome(panel))) {
+                self.contradict(
+                    world,
+                    name,
+                    &format!("History has {allowed:?}, but its panel"),
+                    panel,
+                );
+            }
+        }
+    }
+
+    fn compare_report(&mut self, name: &str, first: usize, report: &Value, own: Own) {
+        let said = &self.said[first..];
+        let count =
+            |wanted: &[&str]| said.iter().filter(|it| wanted.contains(&&*it.outcome)).count();
+        let listed = |table: &str, is_wanted: &dyn Fn(&Value) -> bool| {
+            let rows =
+                list(&report[table]).iter().filter(|it| it["alertname"] == name && is_wanted(it));
+            rows.map(|it| it["firings"].as_u64().unwrap() as usize).sum::<usize>()
+        };
+
+        let mut pairs = Vec::new();
+        if own == Own::Backup {
+            for one in ["paged", "backup_paged", "missed"] {
+                pairs.push((
+                    one,
+                    listed("shouldHavePaged", &|row| outcome(row) == one),
+                    count(&[one]),
+                    0,
+                ));
+            }
+        } else {
+            // The report counts a firing that still waits.
+            let table = if own == Own::NoOne { "notForwarded" } else { "unreached" };
+            pairs.push((
+                table,
+                listed(table, &|_| true),
+                count(&["not_forwarded"]),
+                count(&["waiting"]),
+            ));
+        }
+        for (what, rows, firings, open) in pairs {
+            if !(firings..=firings + open).contains(&rows) {
+                self.contradictions
+                    .push(format!("{name}: the report has {rows} {what}, but {said:?}"));
+            }
+        }
+    }
+
+    fn contradict(&mut self, world: &World, name: &str, claim: &str, panel: &Value) {
+        let (at, other, text) = (world.elapsed(), outcome(panel), &panel["text"]);
+        self.contradictions.push(format!("{name} at {at}: {claim} says {other}: {text}"));
+    }
+}
+
+/// Only a panel knows why a local route did not notify.
+fn is_alike(one: &str, other: &str) -> bool {
+    let is_quiet = |outcome| matches!(outcome, "not_notified" | "no_page_due");
+    one == other || (is_quiet(one) && is_quiet(other))
+}
+
+impl Said {
+    /// Returns true if a receiver had got the firing when the views were asked.
+    fn has_reached(&self, messages: &[Message]) -> bool {
+        let mut pages = messages.iter().filter(|it| it.alerts.get(&self.name) == Some(&true));
+        pages.any(|it| {
+            it.at <= self.asked_at
+                && self.period.start < it.flushed_at
+                && it.flushed_at <= self.period.end
+        })
+    }
+
+    /// Likewise, or its incident was still open.
+    fn may_have_reached(&self, messages: &[Message]) -> bool {
+        let earlier = messages.iter().filter(|it| it.flushed_at <= self.period.start);
+        let last = earlier.filter_map(|it| it.alerts.get(&self.name)).next_back();
+        self.has_reached(messages) || last == Some(&true)
+    }
+
+    fn is_true(&self, script: &Script, played: &Played) -> bool {
+        let has_other_path = matches!(script.setup.recipe, Recipe::Beside | Recipe::Pair);
+        // A request without a response may have been applied.
+        let may_be_applied =
+            script.episodes.iter().any(|it| it.disturbance.part() != Part::RuleEngine);
+        let was_accepted = played.forwarded.iter().any(|(at, name)| {
+            *name == self.name && (self.period.start..=self.asked_at).contains(at)
+        });
+
+        match &*self.outcome {
+            "paged" => self.may_have_reached(&played.pager),
+            "backup_paged" => self.may_have_reached(&played.backup),
+            "notified" => self.may_have_reached(&played.local),
+            "forwarded" => was_accepted && !self.has_reached(&played.local),
+            "missed" | "no_page_due" if script.setup.own == Own::Backup => {
+                !self.has_reached(&played.pager) && !self.has_reached(&played.backup)
+            }
+            "not_forwarded" | "no_page_due" | "not_notified" => {
+                !self.has_reached(&played.local)
+                    && (has_other_path
+                        || (was_accepted && may_be_applied)
+                        || !self.has_reached(&played.pager))
+            }
+            "waiting" => !(self.has_ended && self.asked_at == script.ending - STEP),
+            _ => true,
+        }
+    }
+}
+
+fn interview(script: &Script) -> Interview {
+    let during = script
+        .episodes
+        .iter()
+        .flat_map(|it| [it.period.start.midpoint(it.period.end), it.period.end + STEP]);
+    let times =
+        Vec::from_iter(during.chain([script.ending - STEP, script.end]).map(|at| at / STEP * STEP));
+
+    let (mut views, mut interview) = (None, Interview::default());
+    let played = watch(script, &mut |world| {
+        let views = views.get_or_insert_with(|| Views::attach(world));
+        views.record(world);
+        if times.contains(&world.elapsed()) && world.sidecar.down.is_none() {
+            interview.ask(script, views, world);
+        }
+    });
+
+    let false_ones = interview.said.iter().filter(|it| !it.is_true(script, &played));
+    interview
+        .contradictions
+        .extend(false_ones.map(|it| format!("The receivers contradict {it:?}")));
+    interview
+}
+
+/// Returns how often each outcome was the answer.
+fn assert_agreement(numbers: impl Iterator<Item = u64>) -> BTreeMap<String, usize> {
+    let (mut failures, mut counts) = (Vec::new(), BTreeMap::new());
+    for number in numbers {
+        let mut script = cases::script(number);
+        // The history's times would no longer be the receivers'.
+        script.episodes.retain(|it| it.disturbance != Disturbance::ClockSetBack);
+        script.sources.retain(|it| it.kind != Kind::Bypass);
+
+        let Interview { said, contradictions } = interview(&script);
+        said.into_iter().for_each(|it| *counts.entry(it.outcome).or_default() += 1);
+        if !contradictions.is_empty() {
+            failures.push(format!("case {number}: {script}{}", contradictions.join("\n")));
+        }
+    }
+    println!("{counts:#?}");
+    assert!(failures.is_empty(), "{} cases:\n{}", failures.len(), failures.join("\n\n"));
+    counts
+}
+
+#[test]
+fn every_view_gives_the_same_true_answer() {
+    let counts = assert_agreement(spread(seeds::count(30)));
+    assert!(counts.contains_key("forwarded"), "{counts:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn long_every_view_gives_the_same_true_answer() {
+    assert_agreement(super::selected((0..CASES).step_by(23)));
+}
