@@ -5,7 +5,8 @@ PART is `prometheus` or `events`.
 Each case runs at two sites at once. The senders push to Alertmanager directly at one,
 and only through tocsin at the other. A page is due if a site without the fault sends it.
 Prometheus sends to three clustered Alertmanagers, and scripts push their events to one.
-Either part takes about 20m, and leaves each site's logs and messages in DIRECTORY.
+Either part takes about 27m, and leaves each site's logs and messages in DIRECTORY.
+It prints a Markdown table, in which bold marks each count that is worse with tocsin.
 Needs root, and TOCSIN_PEERS=$(tests/peers.sh).
 """
 
@@ -33,7 +34,12 @@ from processes import (
     wait_for,
 )
 
-FAULT_AT, RESTART_AT, END = 60, 210, 990
+FAULT_AT, RESTART_AT = 60, 210
+# A replica that receives nothing after the fault keeps its alerts for their validity of
+# 4m and the grace of 15m. It resolves them within a group_interval of 5m.
+END = FAULT_AT + (4 + 15 + 5) * 60
+# The counts that decide which path is worse, from the gravest.
+HARMS = ("pages lost", "false resolves", "open incidents", "repeated pages")
 # Of a push to Alertmanager.
 TIMEOUT = 10
 STANDING = "".join(f'standing{{n="{n}"}} 1\n' for n in range(1000))
@@ -72,6 +78,19 @@ def usual_firings() -> dict[str, Firing]:
     return firings
 
 
+def lasting_firings() -> dict[str, Firing]:
+    """Eight groups that begin before the fault, and outlast a push's validity.
+
+    Four end within the grace. The others fire until after the run, because the grace
+    only postpones the timeout at a replica that receives nothing.
+    """
+    firings = {}
+    for n in range(4):
+        firings[f"lasting{n}"] = Firing(f"lasting{n}", n * 10, n * 10 + 900)
+        firings[f"endless{n}"] = Firing(f"endless{n}", n * 10, 2 * END)
+    return firings
+
+
 def joining_firings() -> dict[str, Firing]:
     """Ten groups that have paged, and that an alert joins just before the restart."""
     firings, end = {}, RESTART_AT + 225
@@ -89,7 +108,7 @@ class Site(Deployment):
         # These Alertmanagers are behind a proxy, which delays each push.
         self.relays, self.delay = {0: free_address()}, 0.0
         self.notifier = "tocsin" if program else "prometheus"
-        self.firings = usual_firings()
+        self.firings = usual_firings() | lasting_firings()
         self.alertmanager_flags: list[str] = []
         # With socket activation, tocsin's socket outlives the process.
         self.socket: socket.socket | None = None
@@ -352,43 +371,52 @@ async def run(site: Site, case: str, has_fault: bool) -> dict[str, Firing]:
 Played = tuple[Deployment, dict[str, Firing]]
 
 
-def result(played: Played, undisturbed: Deployment) -> dict[str, object]:
-    """A message is extra if an earlier one of its group had the same firing alerts."""
+def count_harms(played: Played, due: set[str]) -> dict[str, int]:
+    """A page is repeated if an earlier one of its group had the same firing alerts."""
     site, firings = played
-    unresolved = extra_pages = extra_resolves = 0
+    false_resolves = open_incidents = repeated_pages = repeated_resolves = 0
     for group in {it.group for it in site.messages}:
-        states = [frozenset(it.firing) for it in site.messages if it.group == group]
-        firing = [state for state in states if state]
-        unresolved += bool(states[-1])
-        extra_pages += len(firing) - len(set(firing))
-        extra_resolves += max(len(states) - len(firing) - 1, 0)
+        alerts = [it for it in firings.values() if f'"{it.group}"' in group]
+        messages = [it for it in site.messages if it.group == group]
+        pages = [frozenset(it.firing) for it in messages if it.firing]
+        resolves = [it.at for it in messages if not it.firing]
 
-    pages = site.first_pages("pager")
-    due = firings.keys() & undisturbed.first_pages("pager").keys()
-    delay = max(
-        (pages[key] - firings[key].start for key in due & pages.keys()), default=0
-    )
+        false_resolves += sum(is_firing(alerts, at) for at in resolves)
+        open_incidents += bool(messages[-1].firing) and not is_firing(alerts, END)
+        repeated_pages += len(pages) - len(set(pages))
+        repeated_resolves += max(len(resolves) - 1, 0)
+
     return {
-        "pages due": len(due),
-        "pages lost": len(due - pages.keys()),
-        "false resolves": false_resolves(site, firings),
-        "resolves lost": unresolved,
-        "extra pages": extra_pages,
-        "extra resolves": extra_resolves,
-        "worst delay": minutes(delay),
+        "pages lost": len(due - site.first_pages("pager").keys()),
+        "false resolves": false_resolves,
+        "open incidents": open_incidents,
+        "repeated pages": repeated_pages,
+        "repeated resolves": repeated_resolves,
     }
 
 
-def false_resolves(site: Deployment, firings: dict[str, Firing]) -> int:
-    """Count the messages that close an incident while one of its alerts fires."""
-    return sum(
-        any(
-            f'"{it.group}"' in message.group and it.start <= message.at < it.end
-            for it in firings.values()
-        )
-        for message in site.messages
-        if not message.firing
-    )
+def is_firing(alerts: list[Firing], at: float) -> bool:
+    return any(it.start <= at < it.end for it in alerts)
+
+
+def worst_delay(played: Played, due: set[str]) -> str:
+    site, firings = played
+    pages = site.first_pages("pager")
+    delays = (pages[key] - firings[key].start for key in due & pages.keys())
+    return minutes(max(delays, default=0))
+
+
+def row(direct: Played, tocsin: Played, undisturbed: Deployment) -> dict[str, str]:
+    due = direct[1].keys() & undisturbed.first_pages("pager").keys()
+    theirs, ours = count_harms(direct, due), count_harms(tocsin, due)
+    cells = {"pages due": str(len(due))}
+    for column, count in ours.items():
+        mark = "**" if count > theirs[column] else ""
+        cells[column] = f"{theirs[column]} / {mark}{count}{mark}"
+
+    cells["worst delay"] = f"{worst_delay(direct, due)} / {worst_delay(tocsin, due)}"
+    is_worse = [ours[it] for it in HARMS] > [theirs[it] for it in HARMS]
+    return cells | {"tocsin is worse": "yes" if is_worse else "no"}
 
 
 async def play(
@@ -398,6 +426,7 @@ async def play(
         if case in notifier_events.CASES:
             events = notifier_events.EventSite(stack, directory, began, program)
             played: Played = events, await notifier_events.run(events, case, has_fault)
+            await events.sleep_until(END)
         else:
             site = Site(stack, directory, began, program)
             played = site, await run(site, case, has_fault)
@@ -407,14 +436,12 @@ async def play(
 async def compare(
     directory: Path, began: int, case: str, undisturbed: Awaitable[Played]
 ) -> dict[str, str]:
-    *both, (reference, _) = await asyncio.gather(
+    direct, tocsin, (reference, _) = await asyncio.gather(
         play(directory / "direct", began, "", case),
         play(directory / "tocsin", began, str(Path(sys.argv[1]).resolve()), case),
         undisturbed,
     )
-    direct, tocsin = (result(played, reference) for played in both)
-    cells = {column: f"{direct[column]} / {tocsin[column]}" for column in direct}
-    return {"direct / tocsin": case} | cells
+    return {"direct / tocsin": case} | row(direct, tocsin, reference)
 
 
 async def main() -> None:
@@ -441,9 +468,8 @@ async def main() -> None:
             for case, reference in zip(cases, references, strict=True)
         )
     )
-    print(*rows[0], sep=" | ")
-    for row in rows:
-        print(*row.values(), sep=" | ")
+    for cells in (rows[0], ["---"] * len(rows[0]), *(it.values() for it in rows)):
+        print("|", " | ".join(cells), "|")
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ from counter_proxy import copy
 from deployment import Deployment, Firing, peer
 from processes import free_address, listen_at, stop
 
-FAULT_AT, END = 90, 1230
+FAULT_AT = 90
 RESOLVE_TIMEOUT = 300
 CURL = "curl --fail --retry 10 --retry-all-errors --retry-max-time 60 --max-time 30"
 
@@ -154,5 +154,4 @@ async def run(site: EventSite, case: str, has_fault: bool) -> dict[str, Firing]:
         if has_fault:
             await fault(site, seconds)
 
-    await site.sleep_until(END)
     return firings
