@@ -363,8 +363,10 @@ async def run(site: Site, case: str, has_fault: bool) -> dict[str, Firing]:
     await site.sleep_until(FAULT_AT)
     await fault(site)
     await site.sleep_until(END)
-    # After SIGTERM, it would drain its queue through a proxy that has stopped.
-    site.processes["prometheus"].kill()
+    # After SIGTERM, Prometheus would drain its queue through a proxy that has stopped,
+    # and a hundred Alertmanagers would leave their clusters one after another.
+    for process in site.processes.values():
+        process.kill()
     return site.firings
 
 
