@@ -15,6 +15,7 @@ import os
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack, suppress
 from functools import cache, partial
@@ -23,7 +24,7 @@ from signal import SIGCONT, SIGHUP, SIGSTOP
 
 import notifier_events
 from counter_proxy import copy
-from deployment import Deployment, Firing, minutes, next_start, peer, timed_rule
+from deployment import Deployment, Firing, minutes, peer, timed_rule
 from processes import (
     Response,
     free_address,
@@ -40,6 +41,9 @@ FAULT_AT, RESTART_AT = 60, 210
 END = FAULT_AT + (4 + 15 + 5) * 60
 # The counts that decide which path is worse, from the gravest.
 HARMS = ("pages lost", "false resolves", "open incidents", "repeated pages")
+# Flushes come 30s after an evaluation, and then every 5m. At an interval of 15s, each
+# would race with that moment's resolves. At this one, they fall between evaluations.
+EVALUATION = 12
 # Of a push to Alertmanager.
 TIMEOUT = 10
 STANDING = "".join(f'standing{{n="{n}"}} 1\n' for n in range(1000))
@@ -69,8 +73,7 @@ def usual_firings() -> dict[str, Firing]:
     """28 groups of one alert, and 28 in which a short alert precedes a long one."""
     firings = {}
     for n in range(28):
-        # The durations vary from 1m to 5m57s. If they were multiples of group_interval,
-        # every resolve would race with a flush.
+        # The durations vary from 1m to 5m57s.
         start, end = n * 10, n * 10 + 60 + n * 11 % 28 * 11
         firings[f"single{n}"] = Firing(f"single{n}", start, end)
         firings[f"short{n}"] = Firing(f"pair{n}", start, start + 45)
@@ -144,7 +147,10 @@ class Site(Deployment):
         tocsin = {"static_configs": [{"targets": [self.tocsin_api]}]}
         job = {"job_name": "a", "static_configs": [{"targets": [self.receivers]}]}
         prometheus = {
-            "global": {"scrape_interval": "15s", "evaluation_interval": "15s"},
+            "global": {
+                "scrape_interval": "15s",
+                "evaluation_interval": f"{EVALUATION}s",
+            },
             "rule_files": ["rules.yml"],
             "scrape_configs": [job],
             "alerting": {"alertmanagers": [tocsin if self.program else found]},
@@ -455,7 +461,9 @@ async def main() -> None:
     if not set(cases) <= set(known):
         sys.exit(f"The cases of this part are: {' '.join(known)}")
 
-    root, began = Path(sys.argv[2]).resolve(), next_start() + 30
+    root = Path(sys.argv[2]).resolve()
+    # Leaves time for the startup. Each run meets the evaluations in the same phase.
+    began = (int(time.time() + 60) // EVALUATION + 1) * EVALUATION
 
     @cache
     def undisturbed(case: str) -> Awaitable[Played]:
