@@ -46,7 +46,9 @@ HARMS = ("pages lost", "false resolves", "open incidents", "repeated pages")
 EVALUATION = 12
 # Of a push to Alertmanager.
 TIMEOUT = 10
-STANDING = "".join(f'standing{{n="{n}"}} 1\n' for n in range(1000))
+# More than one of Prometheus's batches. All sites resend these at the same moment, and
+# 1,000 each would saturate two cores then.
+STANDING = "".join(f'standing{{n="{n}"}} 1\n' for n in range(300))
 ALERTMANAGER = """
 route:
   receiver: pager
