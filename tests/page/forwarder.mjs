@@ -79,7 +79,7 @@ async function targetsChange(page, tocsin, setTargets) {
   const mistyped = '127.0.0.1:9094,127.0.0.1:9096';
   await tocsin.push([critical('DiskFull', 'db', 'Full')]);
   await page.goto(tocsin.url);
-  await page.locator('li.group', { hasText: 'DiskFull' }).locator('.notifications li.unconfirmed', { hasText: 'slow' }).waitFor();
+  await page.locator('li.group', { hasText: 'DiskFull' }).locator('.notifications li.pending', { hasText: 'slow' }).waitFor();
 
   setTargets([mistyped]);
   await page.goto(`${tocsin.url}#/history`);
