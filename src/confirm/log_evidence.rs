@@ -32,8 +32,8 @@ pub(super) struct LogMention {
     pub(super) url: Arc<str>,
     pub(super) at: Timestamp,
     pub(super) kind: MentionKind,
-    /// Whether the alert has ended since, and fired again.
-    pub(super) is_before_pause: bool,
+    /// Whether it precedes the alert's `startsAt`, and so belongs to an earlier firing.
+    pub(super) is_before_start: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -193,7 +193,7 @@ impl LogEvidence {
 
     fn is_distrusted(&self) -> bool {
         let is_earlier_firings =
-            |it: &LogMention| it.kind == MentionKind::Earlier && it.is_before_pause;
+            |it: &LogMention| it.kind == MentionKind::Earlier && it.is_before_start;
         self.is_pager_failing && self.newest.as_ref().is_some_and(is_earlier_firings)
     }
 

@@ -120,7 +120,7 @@ impl ForwardedFiring {
                     url: Arc::clone(&url),
                     at,
                     kind: MentionKind::Notified,
-                    is_before_pause: false,
+                    is_before_start: false,
                 };
                 delivery.observe(mention, true, accepted_at, round);
             }

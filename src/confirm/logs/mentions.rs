@@ -139,6 +139,7 @@ fn observe(
 ) -> bool {
     let (hash, resolved_for) = (firing.hash, firing.resolved_for());
     let is_before_pause = firing.pause.as_ref().is_some_and(|it| read.entry.timestamp < it.end);
+    let is_before_start = read.entry.timestamp < firing.forwarded.alert.starts_at;
     let accepted_at = firing.accepted_at();
     let Some(delivery) = firing.delivery_to(&read.key.integration) else { return false };
 
@@ -153,7 +154,7 @@ fn observe(
     }
 
     let mention =
-        LogMention { url: Arc::clone(&read.url), at: read.entry.timestamp, kind, is_before_pause };
+        LogMention { url: Arc::clone(&read.url), at: read.entry.timestamp, kind, is_before_start };
     delivery.observe(mention, read.is_current, accepted_at, round);
     delivery.is_confirmed(round)
 }
