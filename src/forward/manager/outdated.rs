@@ -66,7 +66,7 @@ impl Manager {
 
     async fn list_firing(&self, to: &Recipient, names: Names) -> Result<Arc<Listing>, SendResult> {
         match to.handshake_before_alerts(&*self.0.store).await {
-            SendResult::Connected if to.observed.holds_resolves() => Err(SendResult::Outdated),
+            SendResult::Connected if to.has_begun_to_hold() => Err(SendResult::Outdated),
             SendResult::Connected => {
                 let listing =
                     Arc::new(Listing::read(&to.entry, &to.contact.destination.url, names).await);

@@ -175,7 +175,7 @@ impl Manager {
         let Payload { body, content, valid_until } = payload;
         let is_outdated = || {
             (self.0.options.clock)() >= valid_until
-                || (content == Content::Resolves && to.observed.holds_resolves())
+                || (content == Content::Resolves && to.has_begun_to_hold())
         };
         if is_outdated() {
             return SendResult::Outdated;

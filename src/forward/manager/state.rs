@@ -71,6 +71,11 @@ pub(super) struct Recipient {
 }
 
 impl Recipient {
+    /// Returns true if resolves must wait, and the store did not know that when it chose the batch.
+    pub(super) fn has_begun_to_hold(&self) -> bool {
+        self.observed.holds_resolves() && !self.contact.is_unidentified
+    }
+
     pub(super) fn of(
         alertmanager: &Alertmanager,
         entry: &Arc<Entry>,

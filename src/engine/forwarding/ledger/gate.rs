@@ -7,13 +7,16 @@
 //! |---|---|---|---|
 //! | `Restart` | The resolves that share a group with an alert that it has lost | It has accepted or rejected those | 15m |
 //! | `OtherSenders` | Events' resolves from before the restart, and restored ones unless tocsin is the only path | Those senders have resent | 2m30s |
-//! | `Return` | Like `Restart`, for the alerts that it has missed | Likewise | 25s after the return, or after an inhibitor's end |
+//! | `Return` | Like `Restart`, for the alerts that it has missed | Likewise | 25s after the return |
 //! | `UnknownProcess` | All resolves | Its status is read | 25s: see `src/forward/identity.rs` |
 //! | `Backlog` | Resolves that are later than a pending firing | That one is sent | 25s after the resolve |
 //! | `LateFiring` | The resolve of a late firing | It has had the firing for a flush: see `late` | |
 //!
 //! Without Alertmanager's routes, all alerts may share a group. Once a peer has accepted a resolve, a
 //! replica that has the firing waits for at most 2m30s, because it reopens the incident at every flush.
+//!
+//! While an Alertmanager does not respond, it may still apply requests. So an inhibitor's resolve then waits
+//! only 25s: a muted page is worse than a false resolve.
 //!
 //! Without tocsin, an event's earlier resolve would never have reached a restarted Alertmanager, so it
 //! waits for the senders that bypass tocsin. A later one does not: holding it would hide the job's
