@@ -59,8 +59,11 @@ impl Cause {
             }
             // A resent event begins the group, which direct pushes leave to this alert.
             Self::DirectPath => {
-                story.group().any(|it| !it.is_rule() && it.firings[0].start < firing.start)
-                    && ends_before_a_flush(story, firing)
+                story.group().any(|it| {
+                    !it.is_rule()
+                        && it.firings[0].start < firing.start
+                        && firing.end <= it.firings[0].end
+                }) && ends_before_a_flush(story, firing)
             }
             // The pager has lost an earlier resolve, or has broken while the page was delayed.
             Self::BrokenPager => {
