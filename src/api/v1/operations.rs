@@ -124,7 +124,9 @@ pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<
 fn job_json(job: &JobStatus, live: Option<&StatusView>) -> Value {
     let firing =
         live.filter(|_| job.has_failed == Some(true)).into_iter().flat_map(|it| &it.alerts);
-    let own = firing.map(|it| &it.alert).filter(|alert| job.matchers.matches(&alert.labels));
+    let own = firing
+        .map(|it| &it.alert)
+        .filter(|alert| job.matchers.matches(&alert.labels) && !alert.summary().is_empty());
     let summary =
         own.max_by_key(|alert| alert.updated_at).map(|it| truncate_for_display(it.summary()));
     json!({

@@ -113,8 +113,8 @@ struct Found {
 }
 
 impl Found {
-    /// A firing that had ended by `until` has its final forwarding, which lasts until the next one.
-    fn forwarded_until(&self, until: i64) -> i64 {
+    /// A firing that had ended by `until` has its final answer. Until the next one, it can be delivered.
+    fn delivered_until(&self, until: i64) -> i64 {
         match self.firings.last() {
             Some(newest) if newest.times.resolved_at.is_some() => newest.next_arrival - 1,
             _ => until,
@@ -173,8 +173,11 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
 
     let earliest = all.values().map(Found::earlier_since).min().unwrap_or(i64::MAX);
     notified::visit(connection, earliest, |entry, alerts| {
-        for (alert, firing) in alerts.iter().filter(|_| entry.at <= until) {
+        for (alert, firing) in alerts.iter() {
             let Some(found) = all.get_mut(&alert) else { continue };
+            if entry.at > if firing { found.delivered_until(until) } else { until } {
+                continue;
+            }
             let list = match entry.outcome.is_upstream() {
                 _ if entry.at < found.since() => &mut found.earlier,
                 true => &mut found.upstream,
@@ -185,7 +188,7 @@ fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result
     })?;
 
     collect(connection, forwarded::TABLE, &mut all, |found, item, firing| {
-        if item.at <= found.forwarded_until(until) {
+        if item.at <= found.delivered_until(until) {
             found.add_forward(item, firing);
         }
     })?;
@@ -280,7 +283,7 @@ fn load(
     };
 
     let content = ContentReader::new(connection).get(newest.texts)?;
-    let (notifications, skipped) = notifications(connection, labels, &found.own, until)?;
+    let (notifications, skipped) = notifications(connection, labels, &found, until)?;
     Ok(AlertHistory {
         alert: Some(content),
         firings: firings.iter().rev().take(MAX_RESULTS).map(|span| span.times).collect(),
@@ -307,10 +310,10 @@ fn load(
 fn notifications(
     connection: &Connection,
     labels: &LabelSet,
-    found: &[(IndexEntry, bool)],
+    found: &Found,
     until: i64,
 ) -> rusqlite::Result<(Vec<NotificationRecord>, usize)> {
-    let (newest, older) = found.split_at(found.len().min(MAX_RESULTS));
+    let (newest, older) = found.own.split_at(found.own.len().min(MAX_RESULTS));
     let firsts = first_of_each_result(connection, hash_labels(labels), older)?;
     let mut query = connection.prepare(
         "SELECT notifications.*, comment, ends_at FROM notifications \
@@ -318,6 +321,7 @@ fn notifications(
     )?;
     let mut records = Vec::new();
     for (entry, firing) in newest.iter().chain(firsts.iter().rev()) {
+        let until = if *firing { found.delivered_until(until) } else { until };
         let read = |row: &Row<'_>| as_of(record(row, labels, *firing)?, row, until);
         records.extend(query.query_row([entry.id], read).optional()?.flatten());
     }

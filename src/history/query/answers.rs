@@ -26,10 +26,13 @@ impl History {
         let facts = read_facts(connection, &spans)?;
 
         for entry in entries {
-            let Some((span, recorded)) = entry.firing else { continue };
+            // Of a firing that tocsin has not seen arrive, the record lacks too much.
+            let Some((span, recorded)) = entry.firing.filter(|it| !it.0.lacks_start) else {
+                continue;
+            };
             let rules = rules_at(&periods, span.times.accepted_at);
             let is_pending = span.is_latest() && search.pending.contains(&span.alert);
-            let is_over = span.times.resolved_at.is_some() && !span.lacks_start;
+            let is_over = span.times.resolved_at.is_some();
             let plan = rules.and_then(Rules::plan);
 
             let record = FiringRecord {

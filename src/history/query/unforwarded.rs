@@ -20,7 +20,7 @@ use crate::history::format::{gaps, schema};
 use crate::history::handle::History;
 use crate::history::records::NotificationOutcome;
 use crate::history::rules::Rules;
-use crate::history::types::Gap;
+use crate::history::types::{Gap, RecordedFiring};
 use crate::model::{FiringRecord, Forwarding, HashedMap, LabelSet, PagesMissed, Timestamp};
 
 /// The memory of a firing, with its copy in a search.
@@ -101,7 +101,7 @@ impl Unforwarded {
 
 impl History {
     /// Returns the entries from `since` on, and true if there were too many firings to list them all.
-    /// Firings share an entry if they arrived together.
+    /// Firings share an entry if they arrived and ended together.
     pub(super) fn unforwarded(
         &self,
         search: &Search,
@@ -133,9 +133,13 @@ impl History {
 
         let mut by_arrival = BTreeMap::<_, Vec<&Span>>::new();
         for span in &firings {
-            by_arrival.entry((span.times.accepted_at, is_waiting(span))).or_default().push(span);
+            let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
+            // Only from its end on does a lost firing have its answer.
+            let lost_at = (!is_waiting(span))
+                .then(|| resolved_at.map_or(accepted_at, |end| end.max(accepted_at)));
+            by_arrival.entry((accepted_at, lost_at)).or_default().push(span);
         }
-        let entries = by_arrival.iter().map(|((at, is_waiting), all)| entry(*at, *is_waiting, all));
+        let entries = by_arrival.iter().map(|((at, lost_at), all)| entry(*at, *lost_at, all));
         Ok((entries.collect(), is_incomplete))
     }
 
@@ -171,11 +175,12 @@ impl History {
     }
 }
 
-fn entry(at: Timestamp, is_waiting: bool, firings: &[&Span]) -> SearchEntry {
+fn entry(at: Timestamp, lost_at: Option<Timestamp>, firings: &[&Span]) -> SearchEntry {
+    let is_waiting = lost_at.is_none();
     let forwarding = Forwarding::settle(None, is_waiting, true);
     SearchEntry {
         at,
-        answered_at: at,
+        answered_at: lost_at.unwrap_or(at),
         outcome: NotificationOutcome::NotForwarded,
         alert: firings.first().map(|span| span.alert).unwrap_or_default(),
         count: firings.len() as u64,

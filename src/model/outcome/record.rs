@@ -99,6 +99,9 @@ impl<'a> FiringRecord<'a> {
     pub fn answer(&self) -> Answer {
         let upstream = match self.facts.map(FiringFacts::judge) {
             Some(page) => Some((page.outcome().into(), page.tone(), page.words())),
+            None if self.paged_after.is_some() => {
+                Some((Outcome::Paged, Tone::Green, "Alertmanager notified a pager.".to_owned()))
+            }
             None => self.forwarding.side(),
         };
         let sides = Vec::from_iter(upstream.into_iter().chain(self.own_side()));

@@ -48,6 +48,12 @@ pub(crate) fn gather(
         return Err(absence(sources, question, &gaps)?.into());
     };
 
+    // The history learns of a timeout only at the next sweep.
+    let has_timed_out =
+        |at| sources.live.timed_out.iter().any(|it| it.labels == labels && it.ends_at <= at);
+    let question =
+        &Question { at: question.at.filter(|at| !has_timed_out(*at)), ..question.clone() };
+
     let judged = if question.verbose { MAX_VERBOSE_VERDICTS } else { MAX_VERDICTS };
     let all = others.iter().take(judged).map(|other| &other.labels);
     let all: Vec<&LabelSet> = std::iter::once(&labels).chain(all).collect();

@@ -12,7 +12,7 @@ use crate::model::{LabelSet, Matchers, Timestamp};
 use crate::views::explain::relabel_drops::RelabelDrop;
 
 /// Which alert to explain.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Question<'a> {
     /// Takes precedence over `matchers`.
     pub(crate) fingerprint: Option<&'a str>,

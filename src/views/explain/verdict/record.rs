@@ -36,7 +36,9 @@ pub(crate) fn earlier<'a>(
     let (rules, firing) = (&evidence.config.routing.rules, evidence.past.firings.get(oldest_part));
     let recorded = firing.and_then(|it| evidence.past.forwarding.get(&it.starts_at)).copied();
     let forwarding = if rules.forwards() {
-        Forwarding::settle(recorded, false, pages.is_some())
+        // tocsin may have got only its resolve.
+        let was_seen = firing.is_some_and(|it| it.resolved_at > Some(it.accepted_at));
+        Forwarding::settle(recorded, false, was_seen && pages.is_some())
     } else {
         Forwarding::Absent
     };
