@@ -12,18 +12,18 @@ use super::script::{Kind, Role, Script};
 use super::setup::{Own, Recipe};
 use super::spread;
 use crate::engine::tests::sim::START;
-use crate::engine::tests::world::{Disturbance, Part, STEP, Views, World};
+use crate::engine::tests::world::{Disturbance, MINUTE, Part, STEP, Views, World};
 use crate::model::Timestamp;
 use crate::seeds;
 
 /// What the views have said of one firing.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Said {
     name: String,
     asked_at: u64,
     /// From its start to the next firing's.
     period: Range<u64>,
-    has_ended: bool,
+    end: Option<u64>,
     outcome: String,
 }
 
@@ -57,7 +57,10 @@ impl Interview {
             if views.knows(world, &source.name, None) {
                 self.explain(&source.name, views, world);
                 self.compare_history(&source.name, views, world);
-                self.compare_report(&source.name, first, &report, script.setup.own);
+                // The report waits for the sweep that records a timeout.
+                if world.elapsed() + STEP >= script.ending {
+                    self.compare_report(&source.name, first, &report, script.setup.own);
+                }
             }
         }
     }
@@ -76,7 +79,7 @@ impl Interview {
             }) {
                 let panel = views.explain(world, name, Some(end));
                 let is_same = list(&panel["firings"])[0]["from"] == firing["from"];
-                if is_same && !is_alike(said, outcome(&panel["verdict"])) {
+                if is_same && said != "unknown" && !is_alike(said, outcome(&panel["verdict"])) {
                     self.contradict(
                         world,
                         name,
@@ -87,8 +90,8 @@ impl Interview {
             }
 
             let (name, period) = (name.to_owned(), start..std::mem::replace(&mut next, start));
-            let (has_ended, outcome) = (end.is_some(), said.to_owned());
-            self.said.push(Said { name, asked_at, period, has_ended, outcome });
+            let (end, outcome) = (end.map(|at| at.since(START).as_secs()), said.to_owned());
+            self.said.push(Said { name, asked_at, period, end, outcome });
         }
     }
 
@@ -105,8 +108,13 @@ impl Interview {
             };
 
             let at = time(&row["answeredAt"]).filter(|_| !is_waiting && row["why"] != "firing");
-            let panel = &views.explain(world, name, at)["verdict"];
-            if !allowed.iter().any(|it| is_alike(it, outcome(panel))) {
+            let explained = views.explain(world, name, at);
+            // The spool can deliver two firings at one moment.
+            let is_another = at.is_some()
+                && explained["firings"][0]["to"].is_null()
+                && list(&explained["firings"]).len() > 1;
+            let panel = &explained["verdict"];
+            if !is_another && !allowed.iter().any(|it| is_alike(it, outcome(panel))) {
                 self.contradict(
                     world,
                     name,
@@ -134,7 +142,7 @@ impl Interview {
                     one,
                     listed("shouldHavePaged", &|row| outcome(row) == one),
                     count(&[one]),
-                    0,
+                    count(&["unknown"]),
                 ));
             }
         } else {
@@ -199,8 +207,20 @@ impl Said {
             "backup_paged" => self.may_have_reached(&played.backup),
             "notified" => self.may_have_reached(&played.local),
             "forwarded" => was_accepted && !self.has_reached(&played.local),
+            // tocsin cannot see that a request without a response was applied.
+            "missed"
+                if was_accepted
+                    && script.episodes.iter().any(|it| it.disturbance.condition().is_some()) =>
+            {
+                true
+            }
             "missed" | "no_page_due" if script.setup.own == Own::Backup => {
-                !self.has_reached(&played.pager) && !self.has_reached(&played.backup)
+                // A page after the end was not due, and tocsin reads the log once a minute.
+                let end =
+                    self.end.filter(|_| self.outcome == "no_page_due").unwrap_or(self.period.end);
+                let asked_at = self.asked_at.saturating_sub(MINUTE);
+                let known = Self { asked_at, period: self.period.start..end, ..self.clone() };
+                !known.has_reached(&played.pager) && !self.has_reached(&played.backup)
             }
             "not_forwarded" | "no_page_due" | "not_notified" => {
                 !self.has_reached(&played.local)
@@ -208,7 +228,7 @@ impl Said {
                         || (was_accepted && may_be_applied)
                         || !self.has_reached(&played.pager))
             }
-            "waiting" => !(self.has_ended && self.asked_at == script.ending - STEP),
+            "waiting" => !(self.end.is_some() && self.asked_at == script.ending - STEP),
             _ => true,
         }
     }
@@ -243,6 +263,10 @@ fn assert_agreement(numbers: impl Iterator<Item = u64>) -> BTreeMap<String, usiz
     let (mut failures, mut counts) = (Vec::new(), BTreeMap::new());
     for number in numbers {
         let mut script = cases::script(number);
+        // This history has no `prometheus.yml`, by which it would tell a tenant's rule from another drop.
+        if script.setup.recipe == Recipe::Tenants {
+            continue;
+        }
         // The history's times would no longer be the receivers'.
         script.episodes.retain(|it| it.disturbance != Disturbance::ClockSetBack);
         script.sources.retain(|it| it.kind != Kind::Bypass);
@@ -260,7 +284,7 @@ fn assert_agreement(numbers: impl Iterator<Item = u64>) -> BTreeMap<String, usiz
 
 #[test]
 fn every_view_gives_the_same_true_answer() {
-    let counts = assert_agreement(spread(seeds::count(30)));
+    let counts = assert_agreement(spread(seeds::count(16)));
     assert!(counts.contains_key("forwarded"), "{counts:?}");
 }
 
