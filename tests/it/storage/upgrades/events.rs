@@ -58,9 +58,11 @@ fn the_alertmanager_gets_the_pending_alerts_and_no_old_one() {
         assert_eq!(due(&mut running, Refill::Nothing), pending);
 
         // A restart may have lost the pages of the accepted ones.
-        let after_restart = [accepted, pending].concat();
+        let mut after_restart = [accepted, pending].concat();
         assert_eq!(due(&mut running, Refill::All), after_restart);
 
+        // 0.8.0 had not kept that one, so it times out.
+        after_restart.retain(|name| (fixture.release, *name) != ("ca7bdf7d", "AcceptedTwice"));
         running.run_for(30 * MINUTE);
         assert_eq!(due(&mut running, Refill::Nothing), after_restart);
     }
