@@ -4,7 +4,8 @@
 //! |---|---|
 //! | The first [`SINGLES`] | A disturbance or none, a phase and a recipe |
 //! | The next [`PAIRS`] | Two disturbances and a phase, with the recipes in rotation |
-//! | The last [`CHAINS`] | Nothing: they have three to five random disturbances |
+//! | The next [`CHAINS`] | Nothing: they have three to five random disturbances |
+//! | The last [`JOINT`] | An outage, a sender's disturbance within it, their timing, a phase and a recipe |
 
 use std::ops::Range;
 
@@ -13,14 +14,28 @@ use fastrand::Rng;
 use super::cast::{self, Length, ONSET};
 use super::script::Script;
 use super::setup::{RECIPES, Setup};
-use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Part, STEP};
+use crate::engine::tests::simulation::notifier::Downtime;
+use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Order, Part, STEP};
 
 const DISTURBANCES: u64 = Disturbance::ALL.len() as u64;
 const PHASES: u64 = 4;
 pub(super) const SINGLES: u64 = (DISTURBANCES + 1) * PHASES * RECIPES.len() as u64;
 const PAIRS: u64 = DISTURBANCES * DISTURBANCES * PHASES;
 const CHAINS: u64 = 1500;
-pub(super) const CASES: u64 = SINGLES + PAIRS + CHAINS;
+const JOINT: u64 =
+    (OUTAGES.len() * AT_SENDERS.len() * TIMINGS.len() * RECIPES.len()) as u64 * PHASES;
+pub(super) const CASES: u64 = SINGLES + PAIRS + CHAINS + JOINT;
+
+/// When both sides fail, no one has the whole state. A pair meets too few recipes and timings for that.
+const OUTAGES: [Disturbance; 2] = [Disturbance::Outage, Disturbance::Freeze(Order::AsSent)];
+const AT_SENDERS: [Disturbance; 3] = [
+    Disturbance::Tocsin(Downtime::Stop),
+    Disturbance::RuleEngineRestart,
+    Disturbance::RemovedRules,
+];
+/// The outage's length, and the sender's period from the outage's start.
+const TIMINGS: [(u64, Range<u64>); 4] =
+    [(25, 0..25), (150, 0..150), (150, 130..140), (9 * MINUTE, MINUTE..MINUTE + 10)];
 
 /// A restart, an outage that outlasts a resend, a timeout or a firing, and one of over 15m.
 const LENGTHS: [u64; 4] = [25, 150, 9 * MINUTE, 17 * MINUTE];
@@ -64,8 +79,26 @@ fn episode(what: Disturbance, period: Range<u64>, setup: &Setup, random: &mut Rn
     Episode::new(what, (may_be_alone && random.bool()).then_some(0), period)
 }
 
+fn joint(mut number: u64, random: &mut Rng) -> Script {
+    let mut next = |base: usize| digit(&mut number, base as u64) as usize;
+    let setup = Setup::random(RECIPES[next(RECIPES.len())], random);
+    let start = start_of(next(PHASES as usize) as u64, &setup);
+    let (length, within) = &TIMINGS[next(TIMINGS.len())];
+
+    let within = start + within.start..start + within.end;
+    let episodes = vec![
+        episode(OUTAGES[next(OUTAGES.len())], start..start + length, &setup, random),
+        episode(AT_SENDERS[next(AT_SENDERS.len())], within, &setup, random),
+    ];
+    Script::with_ending(setup, cast::draw(&setup, random), episodes)
+}
+
 pub(super) fn script(number: u64) -> Script {
     let random = &mut Rng::with_seed(number);
+    if let Some(number) = number.checked_sub(CASES - JOINT) {
+        return joint(number, random);
+    }
+
     let (recipes, of) = (RECIPES.len() as u64, |index: u64| Disturbance::ALL.get(index as usize));
     let (recipe, phase, disturbances) = if number < SINGLES {
         let rest = &mut { number };
