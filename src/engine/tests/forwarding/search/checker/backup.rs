@@ -57,6 +57,7 @@ impl Story<'_> {
         let (at, firing) = (opening.flushed_at, self.firing_before(opening.flushed_at + 1));
         // A removed rule's alert fires until it times out, however short its firing was.
         let is_muted = self.source.role != Role::Plain
+            && !matches!(self.source.role, Role::Silenced { until } if until < at)
             && self.cannot_page(firing)
             && self.reference.page_in(&(firing.start..at)).is_none();
         // An event without `endsAt` fires until someone has it.

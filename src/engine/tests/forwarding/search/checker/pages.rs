@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::Harm;
 use super::story::{Notice, Receiver, Story};
-use crate::engine::tests::forwarding::search::script::{Kind, Role, Source};
+use crate::engine::tests::forwarding::search::script::{Kind, Role, Source, VALIDITY};
 use crate::engine::tests::forwarding::search::setup::{Own, Recipe};
 use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Part, STEP};
 
@@ -80,7 +80,13 @@ impl Story<'_> {
         // A late inhibitor waits for its live targets, and the late ones wait for it.
         let waits = if matches!(self.source.role, Role::Inhibitor | Role::Target) { 3 } else { 1 };
         let report = if setup.own == Own::Backup { MISSED_PAGES_INTERVAL } else { 0 };
-        due.at.max(self.script.faults_end()) + setup.start_delay + waits * self.recovery() + report
+        // Without the grace, a rule's alert waits for its next push, or else for its timeout.
+        let removal = self.script.removal(self.source).filter(|_| !setup.has_grace());
+        let timeout = removal.map_or(0, |it| it.start + VALIDITY);
+        due.at.max(self.script.faults_end()).max(timeout)
+            + setup.start_delay
+            + waits * self.recovery()
+            + report
     }
 
     /// Returns true if no flush could have paged for this firing.
@@ -113,7 +119,9 @@ impl Story<'_> {
                 self.faults(firing.start.saturating_sub(self.recovery()), page.at).next().is_some()
                     && !matches!(self.source.role, Role::Silenced { until } if until > page.at)
                     && !self.is_knowingly_sent_late();
-            (*firing == self.firings[index] && self.cannot_page(firing) && !is_in_doubt)
+            // A firing that began as its rule was removed was never pushed.
+            let is_own = *firing == self.firings[index] && !firing.is_empty();
+            (is_own && self.cannot_page(firing) && !is_in_doubt)
                 .then_some((Harm::NeedlessPage, page.at))
         })
     }
