@@ -17,6 +17,7 @@ pub(super) enum Cause {
     DirectPath,
     ShortWithBackup,
     BetweenFlushes,
+    UnseenFreeze,
     ShiftedMute,
     GraceMutes,
     LateInhibitor,
@@ -27,7 +28,7 @@ pub(super) enum Cause {
 }
 
 /// Each with the words that begin its entry.
-const CAUSES: [(Cause, &str); 14] = [
+const CAUSES: [(Cause, &str); 15] = [
     (Cause::BrokenPager, "Alertmanager accepts the alert, but pages no one"),
     (Cause::LostLog, "Alertmanager loses its notification log"),
     (Cause::MutedResolve, "The alert ends while Alertmanager mutes it"),
@@ -35,6 +36,7 @@ const CAUSES: [(Cause, &str); 14] = [
     (Cause::DirectPath, "Prometheus also sends to the Alertmanagers"),
     (Cause::ShortWithBackup, "The alert is too short"),
     (Cause::BetweenFlushes, "An alert starts and ends between two flushes"),
+    (Cause::UnseenFreeze, "A freeze of Alertmanager goes unnoticed"),
     (Cause::ShiftedMute, "An outage shifts an alert"),
     (Cause::GraceMutes, "The grace keeps an inhibitor firing"),
     (Cause::LateInhibitor, "A late alert inhibits another sender's alerts"),
@@ -130,6 +132,7 @@ impl Cause {
                     && faults().next().is_some()
             }
             Self::BetweenFlushes => is_page && may_miss_flushes(story, firing),
+            Self::UnseenFreeze => is_page && is_at_pager && ends_in_unseen_freeze(story, firing),
             Self::ShiftedMute => is_page && has_shifted_mute(story, firing),
             Self::GraceMutes => is_page && source.role == Role::Target && grace_may_mute(story),
             Self::LateInhibitor => {
@@ -164,7 +167,12 @@ impl Cause {
                 *harm == Harm::FalseResolve && is_at_pager && (is_delayed || links.len() > 1)
             }
             Self::StaleFlush => {
-                *harm == Harm::FalseResolve && is_at_pager && arrives_during_a_wait(story, *at)
+                is_at_pager
+                    && match harm {
+                        Harm::FalseResolve => arrives_during_a_wait(story, *at),
+                        Harm::Reopened => times_out_during_a_wait(story, *at),
+                        _ => false,
+                    }
             }
             Self::OtherSender => {
                 let has_restart =
@@ -216,6 +224,28 @@ fn arrives_during_a_wait(story: &Story<'_>, at: u64) -> bool {
         && page.is_some_and(|it| wait.contains(&it.at))
 }
 
+/// Returns true if a peer has resolved a removed rule's alert between a replica's flush and its turn `at`.
+fn times_out_during_a_wait(story: &Story<'_>, at: u64) -> bool {
+    let wait = at.saturating_sub(story.script.setup.peer_wait())..at;
+    story.script.removal(story.source).is_some()
+        && story.received.closings().any(|it| wait.contains(&it.at))
+}
+
+/// Returns true if a freeze lasts from before a flush until after its end, and no request of
+/// tocsin's need time out.
+fn ends_in_unseen_freeze(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let is_unseen = |freeze: &Range<u64>| {
+        let mut faults = story.faults(freeze.start, freeze.start);
+        freeze.end - freeze.start < MINUTE / 2
+            || faults.any(|it| it.disturbance.downtime().is_some() && freeze.end <= it.period.end)
+    };
+    story.faults(firing.end, firing.end).any(|it| {
+        matches!(it.disturbance, Disturbance::Freeze(_))
+            && it.period.start <= firing.start + story.script.setup.group_interval
+            && is_unseen(&it.period)
+    })
+}
+
 fn inhibitors<'a>(story: &Story<'a>) -> impl Iterator<Item = &'a Source> + use<'a> {
     story.script.sources.iter().filter(|it| it.role == Role::Inhibitor)
 }
@@ -237,7 +267,11 @@ fn ends_muted(story: &Story<'_>, source: &Source) -> bool {
         match source.role {
             Role::Silenced { until } => flush.start < until,
             Role::Target => inhibitors(story).flat_map(|it| &it.firings).any(|it| {
-                it.start <= flush.end && flush.start <= it.end && it.start < story.script.ending
+                // tocsin cannot pass the inhibitor's resolve on while it is down.
+                let down =
+                    story.faults(it.end, it.end).filter(|it| it.disturbance.downtime().is_some());
+                let end = down.map(|it| it.period.end).fold(it.end, u64::max);
+                it.start <= flush.end && flush.start <= end && it.start < story.script.ending
             }),
             _ => false,
         }
