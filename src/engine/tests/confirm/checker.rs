@@ -234,7 +234,7 @@ impl Checker {
                 return Err("overdue in its grace".to_owned());
             }
             self.check_deadline(world, name, watched)?;
-            check_overdue(world, name, watched)?;
+            check_overdue(world, name, watched, self.pager_broken_at)?;
         }
         if watched.was_hurried && is_delivered_in_normal_time(world, name, watched) {
             return Err("paged by a failing pager's deadline, although the pager works".to_owned());
@@ -367,11 +367,19 @@ fn is_delivered_in_normal_time(world: &World, name: &str, watched: &Watched) -> 
 }
 
 /// An alert has just become overdue.
-fn check_overdue(world: &World, name: &str, watched: &Watched) -> Result<(), String> {
+fn check_overdue(
+    world: &World,
+    name: &str,
+    watched: &Watched,
+    pager_broken_at: Timestamp,
+) -> Result<(), String> {
     // The log of an Alertmanager that is down cannot be read.
     let is_up = |sender: &Alertmanager| sender.has(Link::Push) && sender.has(Link::ClusterPort);
     let is_outdated = |at| {
-        watched.long_pause.as_ref().is_some_and(|pause| at < pause.end) || at < watched.renewed_at
+        watched.long_pause.as_ref().is_some_and(|pause| at < pause.end)
+            || at < watched.renewed_at
+            // An earlier firing's page confirms nothing at a pager that has failed since.
+            || at < watched.fired_at.min(pager_broken_at)
     };
     match (&*receiver(world, name), last_word(world, name)) {
         ("null", _) => Err("overdue, but discarded".to_owned()),
