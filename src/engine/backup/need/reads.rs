@@ -10,7 +10,9 @@ use super::stored_evidence::{AtPagersChange, EvidenceChanges, LastSeenChange, St
 use super::withheld::Withheld;
 use crate::engine::backup::pagers::paging::Paging;
 use crate::engine::backup::pagers::rules::CopiedRules;
+use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::engine::Engine;
+use crate::engine::routing::role::Role;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::Timestamp;
 
@@ -105,7 +107,8 @@ impl Engine {
 
         // Only an alert that needs the backup, or would but for a copied mute, can change its
         // state.
-        let Some(group) = self.delivery.next_to_flush(now) else { return };
+        let is_backups = |group: &&AggregationGroup| matches!(group.role(), Role::Backup(_));
+        let Some(group) = self.delivery.next_to_flush(now).filter(is_backups) else { return };
         let ids = group.members.iter().map(|member| member.id).filter(|id| {
             needs.needs_backup(*id) || needs.withheld.get(*id).is_some_and(Withheld::is_copied_mute)
         });
