@@ -34,15 +34,20 @@ impl Passage<'_> {
             .gate
             .awaits(now)
             .filter(|it| self.ledger.lacks_group(self.index, stored) && !is_released(*it)))
-        .or(self.shut.filter(|_| !self.mutes_too_long(stored)))
+        .or(self.shut.filter(|_| !self.mutes_too_long(slot, stored)))
         .or_else(|| is_stale.then_some(GateReason::OtherSenders))
         .or_else(|| overtakes.then_some(GateReason::Backlog))
     }
 
     /// An Alertmanager that times out may still apply each request, and then mutes this inhibitor's targets.
-    fn mutes_too_long(&self, resolve: &StoredAlert) -> bool {
-        let routing = self.ledger.routing(self.ledger.destinations[self.index].destination.set);
-        self.now >= resolve.resolved_at() + MAX_HOLD && routing.is_inhibitor(&resolve.alert.labels)
+    /// A replica that has accepted the resolve pages for them.
+    fn mutes_too_long(&self, slot: AlertSlot, resolve: &StoredAlert) -> bool {
+        let state = &self.ledger.destinations[self.index];
+        let set = state.destination.set;
+        state.is_failing
+            && self.now >= resolve.resolved_at() + MAX_HOLD
+            && self.ledger.routing(set).is_inhibitor(&resolve.alert.labels)
+            && !self.ledger.of_entry(set).any(|it| it.has_accepted(slot))
     }
 
     /// Returns true if the replica has long had a firing whose resolve a peer has accepted.
