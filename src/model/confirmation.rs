@@ -176,8 +176,10 @@ pub enum UpstreamMute {
 }
 
 impl UpstreamMute {
-    /// Late delivery does not report which silences covered a firing.
+    /// Late delivery does not report which silence, alert or time interval covered a firing.
     pub(crate) const UNNAMED_SILENCE: Self = Self::Silence(SmolStr::new_static(""));
+    pub(crate) const UNNAMED_INHIBITION: Self = Self::Inhibition(SmolStr::new_static(""));
+    pub(crate) const UNNAMED_TIME: Self = Self::Time(SmolStr::new_static(""));
 
     /// The muted alert's state in JSON.
     pub(crate) const fn state_name(&self) -> &'static str {

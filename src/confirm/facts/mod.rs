@@ -169,6 +169,7 @@ impl FactRound<'_> {
         let candidates = responsible(&self.reads, self.paging, labels);
         let mut is_read = true;
         for page in facts.pagers.iter_mut().filter(|page| page.stage != PageStage::Rerouted) {
+            page.set_late(false);
             let read = PagerRead::new(&candidates, key.alert(), firing, refired_at, page);
             let Some(mut read) = read else { continue };
             read.streak_start = self.streaks.get(key).copied();
@@ -180,8 +181,8 @@ impl FactRound<'_> {
             is_read &= !update::needs_another_read(&read, &new);
             self.awaits_retry |= requests::awaits_retry(&read, &new);
             *page = new;
-            if self.is_silenced_unseen(labeled, page) {
-                page.stage = PageStage::Muted(UpstreamMute::UNNAMED_SILENCE);
+            if let Some(mute) = self.unseen_mute(labeled, page) {
+                page.stage = PageStage::Muted(mute);
             }
 
             // Alertmanager names an inhibiting alert by its fingerprint, which tells a reader nothing.
@@ -196,19 +197,21 @@ impl FactRound<'_> {
         if is_read && facts.phase == FiringPhase::Ended {
             facts.phase = FiringPhase::Read;
         }
+        facts.pagers.iter_mut().for_each(|page| page.set_late(labeled.may_be_late));
         facts
     }
 
-    /// Returns true if each entry that has this pager was spared the late firing for a silence. No
-    /// Alertmanager has had the firing there, so no read would show that mute.
-    fn is_silenced_unseen(&self, labeled: &LabeledFiring, page: &PagerFacts) -> bool {
-        !labeled.silenced_at.is_empty()
-            && self.paging.responsible(&labeled.labels).iter().all(|(entry, _)| {
-                let lacks_pager = page.pager.integration().is_some_and(|id| {
-                    entry.is_understood() && !entry.plans().iter().any(|it| it.has_integration(id))
-                });
-                lacks_pager || labeled.silenced_at.contains(&entry.rules.set)
-            })
+    /// The mute, if each entry that has this pager was spared the late firing for one. No Alertmanager
+    /// has had the firing there, so no read would show it.
+    fn unseen_mute(&self, labeled: &LabeledFiring, page: &PagerFacts) -> Option<UpstreamMute> {
+        let mute = labeled.muted_at.values().next()?;
+        let is_everywhere = self.paging.responsible(&labeled.labels).iter().all(|(entry, _)| {
+            let lacks_pager = page.pager.integration().is_some_and(|id| {
+                entry.is_understood() && !entry.plans().iter().any(|it| it.has_integration(id))
+            });
+            lacks_pager || labeled.muted_at.contains_key(&entry.rules.set)
+        });
+        is_everywhere.then(|| mute.clone())
     }
 }
 

@@ -4,6 +4,7 @@
 //! before the round's requests. Otherwise an alert could be accepted after Alertmanager had listed
 //! its alerts, and would seem to be missing there.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::acceptances::{Acceptance, EntryAcceptances};
@@ -18,7 +19,7 @@ use crate::engine::engine::Engine;
 use crate::engine::routing::alertmanager_entry::AlertmanagerEntry;
 use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::ends::Audience;
-use crate::model::{Alert, AlertId, Change, LabelSet, Sequence, Timestamp};
+use crate::model::{Alert, AlertId, Change, LabelSet, Sequence, Timestamp, UpstreamMute};
 
 /// Limits the routing that one question about new pages costs in a storm.
 const MAX_ROUTED: usize = 1000;
@@ -55,8 +56,8 @@ pub(crate) struct LabeledFiring {
     pub(crate) labels: LabelSet,
     /// Whether late delivery can still page for it.
     pub(crate) may_be_late: bool,
-    /// The entries that were not sent it late, because of a silence.
-    pub(crate) silenced_at: Vec<[u8; 16]>,
+    /// The entries that were not sent it late, because it was muted.
+    pub(crate) muted_at: BTreeMap<[u8; 16], UpstreamMute>,
 }
 
 #[derive(Debug)]
@@ -145,13 +146,13 @@ impl Engine {
             {
                 let labels = stored.alert.labels.clone();
                 let may_be_late = self.ledger.may_owe(self.polled_at, slot, stored);
-                let silenced_at = open.silenced_at.get(key).cloned().unwrap_or_default();
+                let muted_at = open.muted_at.get(key).cloned().unwrap_or_default();
                 all.push(LabeledFiring {
                     key: *key,
                     firing: firing.clone(),
                     labels,
                     may_be_late,
-                    silenced_at,
+                    muted_at,
                 });
             }
         }

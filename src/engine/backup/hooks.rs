@@ -4,6 +4,7 @@
 //! A live input and the replay of its journal record call the same hook, so that a restart
 //! reproduces the backup's state.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::missed::queue::Queues;
@@ -13,7 +14,9 @@ use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::input::DeliveryInput;
 use crate::engine::routing::alertmanager_entry::EntryDefinition;
 use crate::engine::store::alerts::{AlertSlot, PutResult};
-use crate::model::{Alert, AlertId, Change, Destination, Timestamp};
+use crate::model::{
+    Alert, AlertId, Change, ChangeOutcome, Destination, Suppression, Timestamp, UpstreamMute,
+};
 
 /// Alerts enter and leave the store.
 impl Engine {
@@ -25,7 +28,11 @@ impl Engine {
 
         let (Some(change), Some(stored)) = (put.change, self.alerts.at(put.slot)) else { return };
         if change == Change::Resolved {
-            self.end_firing(now, stored.id, stored.resolved_at(), now);
+            let (id, resolve) = (stored.id, Arc::clone(&stored.alert));
+            self.end_firing(now, id, stored.resolved_at(), now);
+            if let Some(firing) = &put.previous {
+                self.keep_summary(id, firing, &resolve);
+            }
         } else if let Some(previous) = &put.previous {
             self.end_firing(now, stored.id, previous.ends_at, previous.updated_at);
         }
@@ -82,7 +89,18 @@ impl Engine {
 
         self.track_accepted(now, to, accepted);
         self.note_accepted(now, recorded);
-        self.note_silenced(to, recorded);
+        let silenced = (Change::Firing, ChangeOutcome::Suppressed(Suppression::Silence));
+        let silenced = recorded.iter().filter(|it| (it.change, it.outcome) == silenced);
+        self.note_muted(to, silenced.map(|it| (it.id, UpstreamMute::UNNAMED_SILENCE)));
+    }
+
+    /// These firings are not delivered late, because the Alertmanager's own rules have muted them.
+    pub(in crate::engine) fn backup_on_late_mutes(
+        &mut self,
+        to: &Destination,
+        muted: Vec<(AlertId, UpstreamMute)>,
+    ) {
+        self.note_muted(to, muted);
     }
 
     /// tocsin leaves it to Prometheus to resend these alerts to a restarted Alertmanager. They

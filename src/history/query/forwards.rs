@@ -72,7 +72,12 @@ impl Forwards {
             ChangeOutcome::Rejected => Forwarding::Rejected,
             _ => Forwarding::GivenUp,
         });
-        states.min()
+        states.reduce(|earlier, later| match (earlier, later) {
+            (Forwarding::Accepted(after), Forwarding::AcceptedLate(_)) => {
+                Forwarding::Repeated(after)
+            }
+            _ => earlier.min(later),
+        })
     }
 
     /// Returns true if an Alertmanager has accepted the firing, or it was deliberately not sent.

@@ -105,6 +105,8 @@ pub enum PageStage {
     Unreadable(Arc<str>),
     /// A reload has removed the alert's route to this pager.
     Rerouted,
+    /// As `NotAccepted`, but the firing has ended, and late delivery can still page for it.
+    Late,
 }
 
 /// Whether the pager got the firing.
@@ -212,6 +214,15 @@ impl PagerFacts {
     ) -> Self {
         let (stage, evidence) = (PageStage::GroupWait, PageEvidence::NotSent);
         Self { pager, group_wait, group_interval, stage, evidence, obstacle: None, has_log: false }
+    }
+
+    /// Says whether late delivery can still make up for an outage.
+    pub fn set_late(&mut self, may_be_late: bool) {
+        let is_owed = may_be_late
+            && (self.evidence, self.obstacle) == (PageEvidence::NotSent, Some(Obstacle::Outage));
+        if matches!(self.stage, PageStage::NotAccepted | PageStage::Late) {
+            self.stage = if is_owed { PageStage::Late } else { PageStage::NotAccepted };
+        }
     }
 }
 

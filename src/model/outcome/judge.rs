@@ -67,6 +67,7 @@ pub enum PageReason<'a> {
     Failing { deadline: Option<Timestamp> },
     NotAccepted { backup_at: Option<Timestamp> },
     BackupDue(&'a BackupCause),
+    Late,
 
     Mixed,
     NoRequest,
@@ -114,7 +115,8 @@ impl PageReason<'_> {
             | Self::AwaitsFlush
             | Self::Failing { .. }
             | Self::NotAccepted { .. }
-            | Self::BackupDue(_) => PageOutcome::Waiting,
+            | Self::BackupDue(_)
+            | Self::Late => PageOutcome::Waiting,
             Self::Mixed
             | Self::NoRequest
             | Self::Lost(_)
@@ -206,6 +208,7 @@ impl FiringFacts {
         let has_backup = self.backup != AtBackup::Absent;
         match (page.evidence, &page.stage, self.phase) {
             (PageEvidence::Logged, ..) => PageReason::Logged,
+            (_, PageStage::Late, _) => PageReason::Late,
             (_, PageStage::GroupWait, Read) => PageReason::EndedInGroupWait,
             (_, PageStage::GroupWait | PageStage::NotAccepted, Ended) => PageReason::NotRead,
             (_, PageStage::GroupWait, Firing) => PageReason::AwaitsFlush,

@@ -30,6 +30,8 @@ pub struct FiringRecord<'a> {
 /// What became of a firing on its way to the Alertmanagers. If several apply, the first counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Forwarding {
+    /// It was accepted this long after its arrival. After a fault, it was delivered late too.
+    Repeated(Duration),
     /// It had ended, and was accepted as firing this long after it began.
     AcceptedLate(Duration),
     /// It was accepted this long after its arrival.
@@ -195,7 +197,7 @@ impl Forwarding {
 
     #[must_use]
     pub const fn is_accepted(self) -> bool {
-        matches!(self, Self::Accepted(_) | Self::AcceptedLate(_))
+        matches!(self, Self::Accepted(_) | Self::AcceptedLate(_) | Self::Repeated(_))
     }
 
     /// `None` unless it was accepted late.
@@ -203,7 +205,7 @@ impl Forwarding {
     pub fn delay(self) -> Option<Duration> {
         match self {
             Self::AcceptedLate(after) => Some(after),
-            Self::Accepted(after) if after > LATE_AFTER => Some(after),
+            Self::Accepted(after) | Self::Repeated(after) if after > LATE_AFTER => Some(after),
             _ => None,
         }
     }
@@ -215,6 +217,11 @@ impl Forwarding {
                 (Forwarded, Tone::Amber, "It had ended, and was delivered late to an Alertmanager.")
             }
             Self::Accepted(_) => (Forwarded, Tone::Gray, "An Alertmanager accepted it."),
+            Self::Repeated(_) => (
+                Forwarded,
+                Tone::Amber,
+                "An Alertmanager accepted it. A fault may have lost its page, so it was also delivered late.",
+            ),
             Self::Pending => {
                 (Waiting, Tone::Amber, "No Alertmanager has accepted it yet. tocsin is retrying.")
             }

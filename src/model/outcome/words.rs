@@ -213,6 +213,9 @@ impl Judgment<'_> {
             PageReason::BackupDue(cause) => {
                 format!("{}. The backup's page is on its way.", cause.words())
             }
+            PageReason::Late => format!(
+                "It ended during an outage, so tocsin delivers it late. No page to {to} is confirmed yet."
+            ),
             PageReason::Mixed => format!(
                 "Some {kind} requests succeeded, but this alert's may have failed. Only the notification log could show whether {to} got it."
             ),
@@ -335,6 +338,8 @@ fn lost(why: LostEvidence, to: &str) -> String {
 fn muted(by: &UpstreamMute) -> String {
     match by {
         _ if *by == UpstreamMute::UNNAMED_SILENCE => "A silence muted it.".to_owned(),
+        _ if *by == UpstreamMute::UNNAMED_INHIBITION => "Another alert inhibited it.".to_owned(),
+        _ if *by == UpstreamMute::UNNAMED_TIME => "A time interval muted it.".to_owned(),
         UpstreamMute::Silence(id) => format!("The silence {id} muted it."),
         UpstreamMute::Inhibition(source) => format!("The alert {source} inhibited it."),
         UpstreamMute::Time(name) => format!("The time interval {name} muted it."),

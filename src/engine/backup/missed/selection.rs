@@ -87,10 +87,11 @@ impl Engine {
         // The most serious loss, at a pager for which the alert was neither muted nor rerouted.
         let wanted = facts.losses().filter(|(_, judgment)| judgment.is_wanted());
         let Some((loss, judgment)) = wanted.min_by_key(|(loss, _)| *loss) else { return };
+        let kept = self.backup.outcomes.as_ref().and_then(|open| open.summaries.get(&key));
         let summary: &str = match judgment.reason {
             // Nothing else on the page points to the routes.
             PageReason::NoRoute(_) => &judgment.sentences(),
-            _ => stored.alert.summary(),
+            _ => kept.map_or(stored.alert.summary(), AsRef::as_ref),
         };
         let is_certain = loss == PageLoss::Certain;
         let miss = Miss {

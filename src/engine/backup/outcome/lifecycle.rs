@@ -26,7 +26,8 @@ use crate::engine::store::alerts::Origin;
 use crate::engine::store::ends::Audience;
 use crate::model::{
     Alert, AlertId, AtBackup, Change, ChangeOutcome, Destination, FiringFacts, FiringPhase,
-    LostEvidence, PageStage, PagerFacts, Suppression, Timestamp, hash_labels,
+    LostEvidence, PageStage, PagerFacts, Timestamp, UpstreamMute, hash_labels,
+    truncate_for_display,
 };
 
 /// Beyond this, a flapping alert's oldest firing is closed early.
@@ -85,7 +86,8 @@ impl Engine {
         let (span, mut facts) = match resumed {
             Some((old_key, old)) => {
                 self.backup.missed.candidates.remove(&old_key);
-                open.silenced_at.remove(&old_key);
+                open.muted_at.remove(&old_key);
+                open.summaries.remove(&old_key);
                 (Span { ended_at: None, ..old.span }, FiringFacts::clone(&old.facts))
             }
             None => {
@@ -143,6 +145,22 @@ impl Engine {
         self.set_facts(now, key, facts);
     }
 
+    /// Keeps the summary of a firing that `PagesMissed` may name, if its `resolve` has another.
+    pub(in crate::engine::backup) fn keep_summary(
+        &mut self,
+        id: AlertId,
+        firing: &Alert,
+        resolve: &Alert,
+    ) {
+        let Some(open) = &mut self.backup.outcomes else { return };
+        let key = open.of(id).next_back().map(|(key, _)| *key);
+        if let Some(key) = key.filter(|key| self.backup.missed.candidates.contains(key))
+            && firing.summary() != resolve.summary()
+        {
+            open.summaries.insert(key, truncate_for_display(firing.summary()).into());
+        }
+    }
+
     /// Notes the first acceptance of each firing that an Alertmanager has just accepted.
     pub(in crate::engine::backup) fn note_accepted(
         &mut self,
@@ -159,18 +177,17 @@ impl Engine {
         }
     }
 
-    /// Notes the ended firings that an Alertmanager was not sent late, because of a silence.
-    pub(in crate::engine::backup) fn note_silenced(
+    /// Notes the ended firings that an Alertmanager was not sent late, because they were muted.
+    pub(in crate::engine::backup) fn note_muted(
         &mut self,
         to: &Destination,
-        recorded: &[RecordedOutcome],
+        muted: impl IntoIterator<Item = (AlertId, UpstreamMute)>,
     ) {
         let Some(open) = &mut self.backup.outcomes else { return };
-        let silenced = (Change::Firing, ChangeOutcome::Suppressed(Suppression::Silence));
-        for one in recorded.iter().filter(|it| (it.change, it.outcome) == silenced) {
-            let latest = open.of(one.id).next_back().map(|(key, _)| *key);
+        for (id, by) in muted {
+            let latest = open.of(id).next_back().map(|(key, _)| *key);
             if let Some(key) = latest {
-                open.silenced_at.entry(key).or_default().push(to.set);
+                open.muted_at.entry(key).or_default().insert(to.set, by);
             }
         }
     }
@@ -270,6 +287,7 @@ impl Engine {
     fn close_firing(&mut self, now: Timestamp, key: FiringKey) {
         let Some(OpenFiring { span, facts }) = self.open(key) else { return };
         let mut facts = FiringFacts::clone(&facts);
+        facts.pagers.iter_mut().for_each(|page| page.set_late(false));
         if facts.phase != FiringPhase::Read {
             facts.phase = FiringPhase::Read;
             let lasted = span.ended_at.unwrap_or(now).since(span.began_at);
@@ -295,7 +313,8 @@ impl Engine {
         self.set_facts(now, key, facts);
         if let Some(open) = &mut self.backup.outcomes {
             open.all.remove(&key);
-            open.silenced_at.remove(&key);
+            open.muted_at.remove(&key);
+            open.summaries.remove(&key);
             *open.counts.entry(outcome).or_default() += u64::from(is_counted);
         }
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{AlertId, AtBackup, FiringFacts, PageOutcome, Timestamp};
+use crate::model::{AlertId, AtBackup, FiringFacts, PageOutcome, Timestamp, UpstreamMute};
 
 /// Identifies a firing by its alert, and that alert's `startsAt` when it began to fire.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -81,9 +81,11 @@ pub(crate) struct OpenFirings {
     /// By push URL: the last poll of Prometheus that showed a delivery to that Alertmanager while
     /// tocsin could not reach it.
     pub(super) locked_out_at: BTreeMap<Arc<str>, Timestamp>,
-    /// The entries that were not sent an ended firing late, because of a silence. The next read puts
+    /// The entries that were not sent an ended firing late, because it was muted. The next read puts
     /// that into its facts.
-    pub(in crate::engine::backup) silenced_at: BTreeMap<FiringKey, Vec<[u8; 16]>>,
+    pub(in crate::engine::backup) muted_at: BTreeMap<FiringKey, BTreeMap<[u8; 16], UpstreamMute>>,
+    /// The summaries that a resolve has overwritten, as a job's success does. Snapshots lack them.
+    pub(in crate::engine::backup) summaries: BTreeMap<FiringKey, Box<str>>,
     /// How many firings were closed with each outcome since the startup.
     pub(in crate::engine::backup) counts: BTreeMap<PageOutcome, u64>,
 }

@@ -40,10 +40,6 @@ impl Ledger {
             }
         }
 
-        let delayed = state.unseen.iter().filter_map(|(slot, unseen)| {
-            let Exposure::OnTime { until } = unseen.exposure else { return None };
-            Some((alerts.at(*slot)?.id, Exposure::Delayed { until }))
-        });
-        Some(LateStep::Set(state.destination.clone(), delayed.collect()))
+        Some(state.doubt_since(Timestamp::ZERO, alerts))
     }
 }

@@ -336,6 +336,17 @@ impl DestinationState {
         !self.is_failing && self.outage_since.is_none()
     }
 
+    /// No firing is on time whose hold was still running at this time.
+    pub(super) fn doubt_since(&self, since: Timestamp, alerts: &Alerts) -> LateStep {
+        let delayed = self.unseen.iter().filter_map(|(slot, unseen)| match unseen.exposure {
+            Exposure::OnTime { until } if since < until => {
+                Some((alerts.at(*slot)?.id, Exposure::Delayed { until }))
+            }
+            _ => None,
+        });
+        LateStep::Set(self.destination.clone(), delayed.collect())
+    }
+
     pub(super) fn exposure(&self, slot: AlertSlot) -> Option<Exposure> {
         self.unseen.get(&slot).map(|it| it.exposure)
     }

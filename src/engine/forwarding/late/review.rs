@@ -17,7 +17,7 @@ use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::state::DestinationState;
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::timeout_grace::DEFAULT_GRACE;
-use crate::model::{Change, Contact, Timestamp};
+use crate::model::{AlertId, Change, Contact, Destination, Timestamp, UpstreamMute};
 
 /// How long after its hold a late inhibitor's resolve may take.
 const RESOLVE_TIME: Duration = Duration::from_secs(10);
@@ -30,11 +30,19 @@ enum Verdict {
     /// This needs no word from the Alertmanager.
     TooShort,
     GiveUp,
+    Muted(UpstreamMute),
     Wait,
     Show(Hold),
 }
 
 impl Engine {
+    /// A request has failed. After tocsin's restart, only this record tells it of the outage.
+    pub(in crate::engine) fn doubt_firings(&mut self, now: Timestamp, at: &Destination) {
+        let state = self.ledger.index_of(at).map(|index| &self.ledger.destinations[index]);
+        let step = state.and_then(|it| Some(it.doubt_since(it.down_since(now)?, &self.alerts)));
+        self.record_late(now, Vec::from_iter(step));
+    }
+
     /// Reviews what an Alertmanager is owed.
     pub(in crate::engine::forwarding) fn review_late(&mut self, now: Timestamp, to: &Contact) {
         let Some(index) = self.ledger.index_of(&to.destination) else { return };
@@ -53,8 +61,9 @@ impl Engine {
             let seen = self.ledger.finish_seen(index, to.running_at.min(now), &self.alerts);
             self.record_late(now, vec![seen]);
         }
-        let steps = self.ledger.review_firings(now, index, is_known, &self.alerts);
+        let (steps, muted) = self.ledger.review_firings(now, index, is_known, &self.alerts);
         self.record_late(now, steps);
+        self.backup_on_late_mutes(&to.destination, muted);
 
         let muting = self.ledger.muting(now, index, &self.alerts);
         let steps = self.ledger.postpone_muted(index, &muting, &self.alerts);
@@ -66,26 +75,31 @@ impl Engine {
 }
 
 impl Ledger {
+    /// Also returns the firings that are given up because they were muted.
     fn review_firings(
         &self,
         now: Timestamp,
         index: usize,
         is_known: bool,
         alerts: &Alerts,
-    ) -> Vec<LateStep> {
+    ) -> (Vec<LateStep>, Vec<(AlertId, UpstreamMute)>) {
         let state = &self.destinations[index];
         let mut inhibitions =
             Inhibitions::new(self.routing(state.destination.set), state, alerts, now);
 
-        let (mut changed, mut given_up) = (Vec::new(), Vec::new());
+        let (mut changed, mut given_up, mut muted) = (Vec::new(), Vec::new(), Vec::new());
         for (&slot, unseen) in &state.unseen {
             let Some(stored) = alerts.at(slot) else { continue };
             let hold = match self.judge(now, index, (slot, stored), &mut inhibitions) {
-                Verdict::Show(_) | Verdict::GiveUp if !is_known => continue,
+                Verdict::Show(_) | Verdict::GiveUp | Verdict::Muted(_) if !is_known => continue,
                 Verdict::Show(hold) if unseen.exposure.hold() != Some(hold) => hold,
                 Verdict::Show(_) | Verdict::Wait => continue,
                 Verdict::TooShort | Verdict::GiveUp => {
                     given_up.push(stored.id);
+                    continue;
+                }
+                Verdict::Muted(by) => {
+                    muted.push((stored.id, by));
                     continue;
                 }
             };
@@ -97,7 +111,8 @@ impl Ledger {
         }
 
         let at = || state.destination.clone();
-        vec![LateStep::Finish(at(), given_up), LateStep::Set(at(), changed)]
+        given_up.extend(muted.iter().map(|(id, _)| *id));
+        (vec![LateStep::Finish(at(), given_up), LateStep::Set(at(), changed)], muted)
     }
 
     fn judge(
@@ -119,12 +134,14 @@ impl Ledger {
         }
 
         let first_flush = unseen.fired_at + timers.wait;
-        let is_needless = is_new
-            && ((stored.alert.may_feed_switch() && !routing.is_inhibitor(labels))
-                || routing.mutes_by_time(labels, unseen.fired_at, end)
-                || inhibitions.covers(labels, first_flush, first_flush.max(end - timers.wait)));
-        if is_needless {
-            return Verdict::GiveUp;
+        if is_new {
+            if stored.alert.may_feed_switch() && !routing.is_inhibitor(labels) {
+                return Verdict::GiveUp;
+            } else if routing.mutes_by_time(labels, unseen.fired_at, end) {
+                return Verdict::Muted(UpstreamMute::UNNAMED_TIME);
+            } else if inhibitions.covers(labels, first_flush, first_flush.max(end - timers.wait)) {
+                return Verdict::Muted(UpstreamMute::UNNAMED_INHIBITION);
+            }
         }
 
         let targets = inhibitions.targets_of(labels);

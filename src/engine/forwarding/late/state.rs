@@ -7,7 +7,7 @@
 //! | `Unsent` | It has ended, no working replica is `OnTime`, and the review passes | `Owed` |
 //! | `Delayed` | Likewise | `Holding` |
 //! | `Owed` | It is accepted, or another sender's firing is listed | `Holding` |
-//! | `OnTime` | A late inhibitor mutes it, the Alertmanager returns from an outage, or its status is missing | `Delayed` |
+//! | `OnTime` | A late inhibitor mutes it, the Alertmanager has an outage, or its status is missing | `Delayed` |
 //! | any | The Alertmanager restarts | `Unsent` |
 //! | any | The same process responds after `until` | Done, for the entry |
 //! | `OnTime` | Its resolve is accepted | Done, for the entry |

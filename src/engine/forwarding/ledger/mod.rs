@@ -54,6 +54,7 @@ use self::removed::Removed;
 use self::state::{DestinationState, Kept, MAX_QUEUE_TIME};
 use self::unnoticed::Unnoticed;
 use super::late::ended::Ended;
+use super::late::state::{Exposure, Unseen};
 use super::routing::Routing;
 use crate::engine::store::alerts::{AlertSlot, Alerts, PutResult, StoredAlert};
 use crate::engine::store::ends::Audience;
@@ -521,7 +522,11 @@ impl Ledger {
     pub(in crate::engine) fn end_downtime(&mut self, now: Timestamp) {
         self.all_progress().for_each(Progress::clear_unsent);
         for state in &mut self.destinations {
-            (state.is_failing, state.has_answered, state.outage_since) = (false, false, None);
+            // A delayed firing whose hold has run out unconfirmed may have spent it in an outage.
+            let is_overdue =
+                |it: &Unseen| matches!(it.exposure, Exposure::Delayed { until } if until <= now);
+            state.outage_since = state.unseen.values().any(is_overdue).then_some(Timestamp::ZERO);
+            (state.is_failing, state.has_answered) = (false, false);
             (state.failed_at, state.answered_at) = (now - Duration::from_nanos(1), now);
         }
     }

@@ -122,6 +122,12 @@ impl DestinationState {
         (0..).zip(all).filter(|(_, it)| it.is_pending(Change::Firing)).map(|(slot, _)| slot)
     }
 
+    /// When its present outage began.
+    pub(in crate::engine::forwarding) fn down_since(&self, now: Timestamp) -> Option<Timestamp> {
+        (self.is_failing && now.since(self.answered_at) > MAX_QUEUE_TIME)
+            .then_some(self.answered_at)
+    }
+
     /// Returns true if a firing that it accepts `now` is on time.
     pub(in crate::engine::forwarding) fn is_prompt(
         &self,

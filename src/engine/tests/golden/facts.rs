@@ -70,7 +70,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
             "PageStage",
             variants!(PageStage: NotAccepted, GroupWait, GroupInterval, Flushed,
             Failing { deadline: Some(at(6)) }, Overdue { is_certain: true, has_failures: false },
-            PastDeadline, Muted(mute()), Unreadable(text()), Rerouted),
+            PastDeadline, Muted(mute()), Unreadable(text()), Rerouted, Late),
         ),
         sample(
             "UpstreamMute",

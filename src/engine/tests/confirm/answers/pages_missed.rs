@@ -7,7 +7,7 @@ use crate::engine::tests::sim::{Answer, START, Sent, matcher, receiver, secs};
 use crate::engine::tests::stages::silence;
 use crate::engine::tests::world::{MINUTE, NOTHING, World, alert, selectors};
 use crate::engine::{Action, DeliveryInput, Input, RouteDefinition};
-use crate::model::{ACKNOWLEDGEMENT, LogEntry, NotifiedBy, Timestamp};
+use crate::model::{ACKNOWLEDGEMENT, LabelSet, LogEntry, NotifiedBy, Timestamp};
 
 /// The pager rejects every request. The backup has these routes, and `source` inhibits `a`.
 fn broken(routes: Vec<RouteDefinition>) -> World {
@@ -369,4 +369,21 @@ fn a_clock_that_is_set_back_delays_no_batch_and_no_resolve() {
         world.sidecar.advance(secs(minutes * MINUTE));
         assert_eq!(world.sidecar.pages_missed.len(), notifications);
     }
+}
+
+#[test]
+fn a_missed_job_is_named_with_the_text_of_its_failure() {
+    let mut world = broken(Vec::new());
+    world.confirm();
+    let began = world.now();
+    for (summary, left) in [("It has failed", 60 * MINUTE), ("It has succeeded", 0)] {
+        let mut run = alert("a", "", (began, world.now() + secs(left)), world.now());
+        run.annotations = LabelSet::from_iter([("summary", summary)]);
+        world.push(vec![run]);
+        world.wait(50);
+    }
+    world.run(9);
+
+    let told = &world.sidecar.pages_missed[0].notification.alerts[0];
+    assert!(told.annotations.get("description").unwrap().ends_with("It has failed"), "{told:?}");
 }

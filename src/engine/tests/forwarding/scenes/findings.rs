@@ -154,3 +154,26 @@ fn an_inhibitor_ends_although_every_request_times_out() {
         assert_harmless(setup, &sources, &[fault(Link(Condition::Overloaded), 405..1425)]);
     }
 }
+
+#[test]
+fn a_restart_of_tocsin_does_not_hide_a_freeze() {
+    let event = [source("event", Kind::Expiring { has_start: true }, 420..505)];
+    for setup in [forwarder(Recipe::Port), with_default_timers(Recipe::Port)] {
+        for downtime in [555..565, 555..600] {
+            let faults =
+                [fault(Freeze(Order::AsSent), 425..575), fault(Tocsin(Downtime::Stop), downtime)];
+            assert_harmless(setup, &event, &faults);
+        }
+    }
+}
+
+#[test]
+fn an_inhibitors_old_resolve_does_not_close_its_group_at_a_restarted_replica() {
+    let setup = Setup { replicas: 3, is_clustered: true, ..forwarder(Recipe::PolledOnlyPath) };
+    let target = Source { kind: RULE, group: "inhibitor".to_owned(), ..target(840..LASTING) };
+    let faults = [
+        Episode::new(Link(Condition::LosesResponses), Some(0), 450..1470),
+        fault(Outage, 960..970),
+    ];
+    assert_harmless(setup, &[inhibitor(RULE, 420..505), target], &faults);
+}

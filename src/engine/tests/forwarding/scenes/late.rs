@@ -8,7 +8,7 @@ use super::site::{
 };
 use crate::engine::backup::outcome::open::FactChanges;
 use crate::engine::tests::sim::{Answer, labels, secs};
-use crate::engine::tests::world::{MINUTE, NOTHING, PROMETHEUS, World, alert};
+use crate::engine::tests::world::{MINUTE, NOTHING, PROMETHEUS, Views, World, alert};
 use crate::engine::{DeliveryInput, DirectPath, Input};
 use crate::model::{Alert, ChangeOutcome, ENDED_AT, NamedTimeInterval, PageOutcome, TimeInterval};
 
@@ -192,6 +192,55 @@ fn a_late_or_silenced_firing_is_not_reported_as_lost() {
         assert_eq!(counts, [(outcome, 1)]);
         assert_eq!(world.sidecar.engine.ledger().lost_events().len(), 0);
     }
+}
+
+/// A forwarder that sees its pagers, with a history.
+fn watched_world() -> (World, Views) {
+    let mut world = world(false, 1);
+    world.flags.confirm = true;
+    world.start_without_data();
+    let views = Views::attach(&mut world);
+    (world, views)
+}
+
+fn answer(views: &mut Views, world: &mut World, name: &str) -> serde_json::Value {
+    views.explain(world, name, None)["verdict"]["answer"]["name"].clone()
+}
+
+#[test]
+fn a_firing_is_waiting_until_its_late_page_is_confirmed() {
+    let (mut world, mut views) = watched_world();
+    fire_during_outage(&mut world, 2 * MINUTE);
+    world.wait(2 * MINUTE);
+    assert_eq!(answer(&mut views, &mut world, "job"), "Waiting");
+    assert_eq!(views.report(&mut world)["shouldHavePaged"], serde_json::json!([]));
+
+    after_return(&mut world);
+    assert_eq!(answer(&mut views, &mut world, "job"), "Paged 5m late");
+}
+
+#[test]
+fn no_page_is_due_for_a_firing_that_is_inhibited_throughout_an_outage() {
+    let (mut world, mut views) = watched_world();
+    world.push(vec![with_link(&world, "Maintenance", DAY)]);
+    fire_during_outage(&mut world, 2 * MINUTE);
+    after_return(&mut world);
+    assert_eq!(answer(&mut views, &mut world, "job"), "No page due");
+}
+
+#[test]
+fn a_page_that_was_on_time_is_not_late_because_it_was_sent_again() {
+    let (mut world, mut views) = watched_world();
+    world.run(1);
+    world.push(vec![with_link(&world, "job", DAY)]);
+    world.wait(2 * MINUTE);
+    world.kill_alertmanagers();
+    world.push(vec![resolve(&world, "job")]);
+    world.wait(3 * MINUTE);
+    after_return(&mut world);
+
+    assert_eq!(answer(&mut views, &mut world, "job"), "Paged");
+    assert_eq!(views.report(&mut world)["forwardedLate"], serde_json::json!([]));
 }
 
 #[test]
