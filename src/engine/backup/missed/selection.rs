@@ -91,7 +91,7 @@ impl Engine {
         let summary: &str = match judgment.reason {
             // Nothing else on the page points to the routes.
             PageReason::NoRoute(_) => &judgment.sentences(),
-            _ => kept.map_or(stored.alert.summary(), AsRef::as_ref),
+            _ => kept.map_or_else(|| stored.alert.summary(), AsRef::as_ref),
         };
         let is_certain = loss == PageLoss::Certain;
         let miss = Miss {

@@ -34,7 +34,7 @@ impl Passage<'_> {
             .gate
             .awaits(now)
             .filter(|it| self.ledger.lacks_group(self.index, stored) && !is_released(*it)))
-        .or(self.shut.filter(|_| !self.mutes_too_long(slot, stored)))
+        .or_else(|| self.shut.filter(|_| !self.mutes_too_long(slot, stored)))
         .or_else(|| is_stale.then_some(GateReason::OtherSenders))
         .or_else(|| overtakes.then_some(GateReason::Backlog))
     }
