@@ -124,6 +124,10 @@ impl Timeouts {
         if self.confirmed.remove(&stored.id) || change == Some(Change::Firing) {
             self.scan_at = self.scan_at.min(now + absence_needed(stored));
         }
+        // Only the second root takes this push for a late resend, and no scan visits a resolve.
+        if stored.phase == Change::Resolved && stored.was_pushed_firing(Audience::SecondRoot) {
+            self.confirmed.insert(stored.id);
+        }
 
         // The alerts of one push share its time, so only the first needs to be recorded.
         let is_recorded =

@@ -1,20 +1,31 @@
 //! Plays each script with local routes, with a backup, and with both. No receiver may see a difference.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::cases::{self, CASES};
 use super::run::{Message, Played, play};
-use super::script::Script;
-use super::setup::{Own, Setup};
+use super::script::{Kind, Script, Source};
+use super::setup::{Own, Recipe, Setup};
 use super::spread;
+use crate::engine::tests::world::{Disturbance, Episode};
 use crate::seeds;
 
 fn played(script: &Script, own: Own) -> Played {
     play(&Script { setup: Setup { own, ..script.setup }, ..script.clone() }).0
 }
 
+/// A resolve has its place in its group instead of its time. Both roots learn that a timed-out alert has
+/// ended as soon as one does.
 fn lines(messages: &[Message]) -> BTreeSet<String> {
-    messages.iter().map(|it| format!("{:5} {} {:?}", it.at, it.group, it.alerts)).collect()
+    let mut counts = BTreeMap::<_, usize>::new();
+    let line = |it: &Message| {
+        let count = counts.entry(it.group.clone()).or_default();
+        *count += 1;
+        let is_page = it.alerts.values().any(|fires| *fires);
+        let when = if is_page { format!("at {}", it.at) } else { format!("as number {count}") };
+        format!("{} {:?} {when}", it.group, it.alerts)
+    };
+    messages.iter().map(line).collect()
 }
 
 /// The notifications that only one of the plays has.
@@ -53,6 +64,15 @@ fn assert_same(numbers: impl Iterator<Item = u64>) {
 #[test]
 fn each_root_notifies_as_if_it_were_alone() {
     assert_same(spread(seeds::count(40)));
+}
+
+#[test]
+fn a_resolve_that_arrives_only_once_after_a_reboot_closes_the_local_incident() {
+    let setup = Setup::new(Recipe::Beside, Own::Both, 1);
+    let rule = Source::new("rule", "rule", Kind::Rule { hold: 0 }, 420..765);
+    let reboot = Episode::new(Disturbance::Reboot, None, 570..1590);
+    let script = Script::with_ending(setup, vec![rule], vec![reboot]);
+    assert_eq!(differences(&script), [""; 0]);
 }
 
 #[test]
