@@ -220,13 +220,17 @@ impl Reader<'_> {
             if backup_only.contains(&span.alert) {
                 continue;
             }
+            let forwarding = forwards.of(&span, i64::MAX);
+            // One that began and ended while tocsin was down has an outcome if it was to be late.
+            let was_owed = forwarding.is_some()
+                && span.times.resolved_at.is_some_and(|end| end <= span.times.accepted_at);
             if is_settled(&span, *self.period.end())
-                && !span.lacks_start
+                && (!span.lacks_start || was_owed)
                 && !forwards.include(&span)
             {
                 self.found.not_forwarded.push((span.alert, span.times.accepted_at));
             }
-            if let Some(late) = forwards.of(&span, i64::MAX).filter(|it| it.delay().is_some()) {
+            if let Some(late) = forwarding.filter(|it| it.delay().is_some()) {
                 self.found.forwarded_late.insert((span.alert, span.times.accepted_at), late);
             }
             self.found.firings.push((span.alert, span.times));

@@ -12,7 +12,7 @@ use super::script::{Kind, Role, Script};
 use super::setup::{Own, Recipe};
 use super::spread;
 use crate::engine::tests::sim::START;
-use crate::engine::tests::world::{Disturbance, MINUTE, Part, STEP, Views, World};
+use crate::engine::tests::world::{Condition, Disturbance, MINUTE, Part, STEP, Views, World};
 use crate::model::Timestamp;
 use crate::seeds;
 
@@ -202,18 +202,17 @@ impl Said {
             *name == self.name && (self.period.start..=self.asked_at).contains(at)
         });
 
+        let mut conditions = script.episodes.iter().filter_map(|it| it.disturbance.condition());
+        let may_lack_response =
+            conditions.any(|it| was_accepted || !matches!(it, Condition::Blocked(_)));
+
         match &*self.outcome {
             "paged" => self.may_have_reached(&played.pager),
             "backup_paged" => self.may_have_reached(&played.backup),
             "notified" => self.may_have_reached(&played.local),
             "forwarded" => was_accepted && !self.has_reached(&played.local),
             // tocsin cannot see that a request without a response was applied.
-            "missed"
-                if was_accepted
-                    && script.episodes.iter().any(|it| it.disturbance.condition().is_some()) =>
-            {
-                true
-            }
+            "missed" if may_lack_response => true,
             "missed" | "no_page_due" if script.setup.own == Own::Backup => {
                 // A page after the end was not due, and tocsin reads the log once a minute.
                 let end =
