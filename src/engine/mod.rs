@@ -78,7 +78,6 @@ pub use routing::alertmanager_entry::{EntryDefinition, EntryKey};
 pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, PlanDefinition};
 pub use routing::mode::Mode;
 pub use routing::plan::Plan;
-pub use routing::role::Role;
 pub use routing::root::Root;
 pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;

@@ -119,13 +119,13 @@ impl Plan {
 
     /// A group whose role a reload has removed belongs to the root that remains.
     #[must_use]
-    pub fn root_of(&self, role: &Role) -> Root {
+    pub(crate) fn root_of(&self, role: &Role) -> Root {
         if self.has_second_root() && !role.is_backup() { Root::Second } else { Root::First }
     }
 
     /// A receiver to which both roots lead, as an escalation's may, counts as the backup's.
     #[must_use]
-    pub fn root_of_receiver(&self, name: &str) -> Root {
+    pub(crate) fn root_of_receiver(&self, name: &str) -> Root {
         let is_first = self.backup_receivers.as_ref().is_none_or(|all| all.contains(name));
         if is_first { Root::First } else { Root::Second }
     }
@@ -137,7 +137,7 @@ impl Plan {
 
     /// The root of the inhibition rule with this index.
     #[must_use]
-    pub fn root_of_inhibit_rule(&self, index: usize) -> Root {
+    pub(crate) fn root_of_inhibit_rule(&self, index: usize) -> Root {
         let is_second = self.definition.second_root.is_some_and(|it| index >= it.inhibit_rule);
         if is_second { Root::Second } else { Root::First }
     }

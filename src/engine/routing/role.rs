@@ -11,7 +11,7 @@ const BACKUP: &str = "fallback:";
 /// Snapshots store a role as its [`Self::mark`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Option<String>", into = "Option<String>")]
-pub enum Role {
+pub(crate) enum Role {
     /// It stands in for Alertmanager, with the same group keys.
     #[default]
     Standalone,
@@ -23,12 +23,12 @@ pub enum Role {
 
 impl Role {
     #[must_use]
-    pub const fn is_local(&self) -> bool {
+    pub(crate) const fn is_local(&self) -> bool {
         matches!(self, Self::Local(_))
     }
 
     #[must_use]
-    pub const fn is_backup(&self) -> bool {
+    pub(crate) const fn is_backup(&self) -> bool {
         matches!(self, Self::Backup(_))
     }
 

@@ -36,7 +36,7 @@ pub struct RouteOptions {
     /// The values are templates.
     pub labels: Arc<BTreeMap<SmolStr, String>>,
     #[serde(default, rename = "fallback")]
-    pub role: Role,
+    pub(crate) role: Role,
     /// The rule behind a derived route.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation: Option<Arc<Escalation>>,

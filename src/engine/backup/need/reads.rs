@@ -12,7 +12,6 @@ use crate::engine::backup::pagers::paging::Paging;
 use crate::engine::backup::pagers::rules::CopiedRules;
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::engine::Engine;
-use crate::engine::routing::role::Role;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::Timestamp;
 
@@ -107,7 +106,7 @@ impl Engine {
 
         // Only an alert that needs the backup, or would but for a copied mute, can change its
         // state.
-        let is_backups = |group: &&AggregationGroup| matches!(group.role(), Role::Backup(_));
+        let is_backups = |group: &&AggregationGroup| group.role().is_backup();
         let Some(group) = self.delivery.next_to_flush(now).filter(is_backups) else { return };
         let ids = group.members.iter().map(|member| member.id).filter(|id| {
             needs.needs_backup(*id) || needs.withheld.get(*id).is_some_and(Withheld::is_copied_mute)
