@@ -258,6 +258,8 @@ fn headlines(verdict: &Verdict, is_forwarding_only: bool) -> Vec<String> {
     let mut brief = verdict.clone();
     if verdict.only_forwards() {
         brief.forwarding = Some(forwarding);
+        // The links show a failing pager. A page that is still being retried is not missed yet.
+        brief.lapse.take_if(|_| verdict.passes());
     } else if let Some(outage) = outage {
         brief.summary.clone_from(outage);
     }
