@@ -46,14 +46,10 @@ fn the_alertmanager_gets_the_pending_alerts_and_no_old_one() {
     for fixture in Fixture::all("events") {
         let mut running = Running::start(recovered(fixture));
         let mut pending = vec!["OldPendingOnce", "PendingOnce", "PendingTwice"];
-        let mut accepted = vec!["AcceptedOnce"];
+        let accepted = vec!["AcceptedOnce", "AcceptedTwice"];
         // 0.8.0 took an alert that was pushed twice for a rule engine's.
         if fixture.release != "ca7bdf7d" {
             pending.insert(1, "OldPendingTwice");
-        }
-        // A replay of its last records finds the event again.
-        if (fixture.release, fixture.ending) != ("ca7bdf7d", "clean") {
-            accepted.push("AcceptedTwice");
         }
         assert_eq!(due(&mut running, Refill::Nothing), pending);
 
