@@ -61,9 +61,13 @@ impl Ledger {
         let (state, routing) = (&self.destinations[index], self.routing(to.destination.set));
         let ended =
             alerts.slots().filter(|(slot, stored)| self.is_owed_end(now, state, *slot, stored));
-        let ended = Vec::from_iter(ended.map(|(slot, stored)| {
+        let ended = Vec::from_iter(ended);
+        let stale = state.stale_inhibitors(now, routing, &ended);
+        let ended = Vec::from_iter(ended.into_iter().map(|(slot, stored)| {
             let may_linger = !state.ends.contains_key(&slot) && may_linger(routing, stored);
-            (slot, stored, muting.until(routing, &stored.alert.labels), may_linger)
+            let mutes = [Some(muting), (stored.phase == Change::Firing).then_some(&stale)];
+            let mutes = mutes.into_iter().filter_map(|it| it?.until(routing, &stored.alert.labels));
+            (slot, stored, mutes.max(), may_linger)
         }));
         let until = state.flushed_by(now, routing.longest_hold());
         let running_at = if state.works() { to.running_at.min(now) } else { Timestamp::ZERO };
@@ -298,6 +302,27 @@ fn needs_repeat(now: Timestamp, stored: &StoredAlert) -> bool {
 }
 
 impl DestinationState {
+    /// The inhibitors whose resolves it has got since the last review, long after their ends. They have
+    /// muted the targets that timed out meanwhile.
+    fn stale_inhibitors(
+        &self,
+        now: Timestamp,
+        routing: &Routing,
+        ended: &[(AlertSlot, &StoredAlert)],
+    ) -> Muting {
+        let mut muting = Muting::default();
+        for (slot, stored) in ended {
+            let is_new = !self.ends.contains_key(slot) && !self.progress(*slot).is_lost();
+            if is_new
+                && stored.phase == Change::Resolved
+                && stored.resolved_at() + RESEND_TIME < now
+            {
+                muting.add(routing, &stored.alert.labels, now);
+            }
+        }
+        muting
+    }
+
     /// It has restarted. Returns true if it had an alert whose incident may be open.
     pub(super) fn lose_ends(&mut self) -> bool {
         self.ends.clear();

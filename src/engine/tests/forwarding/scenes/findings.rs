@@ -8,8 +8,8 @@ use crate::engine::tests::forwarding::search::script::{Kind, LASTING, Source};
 use crate::engine::tests::forwarding::search::setup::{Own, Recipe, Setup};
 use crate::engine::tests::simulation::notifier::Downtime;
 use crate::engine::tests::world::Disturbance::{
-    ChangedPassword, ClockSetBack, Freeze, Link, Outage, QuickRestart, RemovedRules, Replace,
-    Tocsin,
+    ChangedPassword, ClockSetBack, Freeze, Link, NotDiscovered, Outage, QuickRestart, RemovedRules,
+    Replace, Tocsin,
 };
 use crate::engine::tests::world::{Condition, Episode, Order, Response, Skew};
 
@@ -176,4 +176,12 @@ fn an_inhibitors_old_resolve_does_not_close_its_group_at_a_restarted_replica() {
         fault(Outage, 960..970),
     ];
     assert_harmless(setup, &[inhibitor(RULE, 420..505), target], &faults);
+}
+
+#[test]
+fn a_target_that_timed_out_behind_a_stale_inhibitor_is_resolved_after_a_gap_in_discovery() {
+    let setup = Setup::new(Recipe::Port, Own::NoOne, 3);
+    let sources = [inhibitor(Kind::Job, 420..465), Source { kind: EVENT, ..target(240..540) }];
+    let freeze = Episode::new(Freeze(Order::AsSent), Some(0), 425..1445);
+    assert_harmless(setup, &sources, &[fault(NotDiscovered, 425..1445), freeze]);
 }
