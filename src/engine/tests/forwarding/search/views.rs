@@ -12,7 +12,7 @@ use super::script::{Kind, Role, Script};
 use super::setup::{Own, Recipe};
 use super::spread;
 use crate::engine::tests::sim::START;
-use crate::engine::tests::world::{Condition, Disturbance, MINUTE, Part, STEP, Views, World};
+use crate::engine::tests::world::{Condition, Disturbance, MINUTE, STEP, Views, World};
 use crate::model::Timestamp;
 use crate::seeds;
 
@@ -59,7 +59,7 @@ impl Interview {
                 self.compare_history(&source.name, views, world);
                 // The report waits for the sweep that records a timeout.
                 if world.elapsed() + STEP >= script.ending {
-                    self.compare_report(&source.name, first, &report, script.setup.own);
+                    self.compare_report(&source.name, first, &report, script);
                 }
             }
         }
@@ -102,6 +102,10 @@ impl Interview {
             let is_waiting = row["why"] == "waiting";
             let allowed = match row["outcome"].as_str().unwrap() {
                 "not_forwarded" if is_waiting => vec!["waiting", "notified"],
+                // Until the sweep records its timeout, the panel opens at its arrival.
+                "not_forwarded" if row["answeredAt"] == row["at"] => {
+                    vec!["not_forwarded", "notified", "unknown"]
+                }
                 "not_forwarded" => vec!["not_forwarded", "notified"],
                 _ if row["answer"].is_object() => vec![outcome(row)],
                 _ => continue,
@@ -125,8 +129,8 @@ impl Interview {
         }
     }
 
-    fn compare_report(&mut self, name: &str, first: usize, report: &Value, own: Own) {
-        let said = &self.said[first..];
+    fn compare_report(&mut self, name: &str, first: usize, report: &Value, script: &Script) {
+        let (said, own) = (&self.said[first..], script.setup.own);
         let count =
             |wanted: &[&str]| said.iter().filter(|it| wanted.contains(&&*it.outcome)).count();
         let listed = |table: &str, is_wanted: &dyn Fn(&Value) -> bool| {
@@ -146,13 +150,15 @@ impl Interview {
                 ));
             }
         } else {
-            // The report counts a firing that still waits.
+            // The report counts a firing that still waits. In virtual time, one that waited for tocsin's
+            // restart can arrive in the same instant as its resolve, which `explain` takes for a success.
+            let has_downtime = script.episodes.iter().any(|it| it.disturbance.downtime().is_some());
             let table = if own == Own::NoOne { "notForwarded" } else { "unreached" };
             pairs.push((
                 table,
                 listed(table, &|_| true),
                 count(&["not_forwarded"]),
-                count(&["waiting"]),
+                count(&["waiting"]) + usize::from(has_downtime),
             ));
         }
         for (what, rows, firings, open) in pairs {
@@ -195,24 +201,15 @@ impl Said {
 
     fn is_true(&self, script: &Script, played: &Played) -> bool {
         let has_other_path = matches!(script.setup.recipe, Recipe::Beside | Recipe::Pair);
-        // A request without a response may have been applied.
-        let may_be_applied =
-            script.episodes.iter().any(|it| it.disturbance.part() != Part::RuleEngine);
         let was_accepted = played.forwarded.iter().any(|(at, name)| {
             *name == self.name && (self.period.start..=self.asked_at).contains(at)
         });
-
-        let mut conditions = script.episodes.iter().filter_map(|it| it.disturbance.condition());
-        let may_lack_response =
-            conditions.any(|it| was_accepted || !matches!(it, Condition::Blocked(_)));
 
         match &*self.outcome {
             "paged" => self.may_have_reached(&played.pager),
             "backup_paged" => self.may_have_reached(&played.backup),
             "notified" => self.may_have_reached(&played.local),
             "forwarded" => was_accepted && !self.has_reached(&played.local),
-            // tocsin cannot see that a request without a response was applied.
-            "missed" if may_lack_response => true,
             "missed" | "no_page_due" if script.setup.own == Own::Backup => {
                 // A page after the end was not due, and tocsin reads the log once a minute.
                 let end =
@@ -223,14 +220,29 @@ impl Said {
             }
             "not_forwarded" | "no_page_due" | "not_notified" => {
                 !self.has_reached(&played.local)
-                    && (has_other_path
-                        || (was_accepted && may_be_applied)
-                        || !self.has_reached(&played.pager))
+                    && (has_other_path || !self.has_reached(&played.pager))
             }
             "waiting" => !(self.end.is_some() && self.asked_at == script.ending - STEP),
             _ => true,
         }
     }
+}
+
+/// Returns true if a fault can hide a page from tocsin, as Limits says. That never excuses the claim of a
+/// page that no one got.
+fn may_hide_page(script: &Script, said: &Said) -> bool {
+    let setup = &script.setup;
+    let hides = |what: Disturbance| match what.condition() {
+        // Prometheus may still reach Alertmanager.
+        Some(Condition::Blocked(_)) => setup.recipe == Recipe::Beside,
+        // A request may be applied without a response.
+        Some(_) => true,
+        None if matches!(what, Disturbance::Freeze(_)) => true,
+        // Without the log, the counters of another process show nothing.
+        None => !setup.is_clustered && what.restarts_alertmanager(),
+    };
+    matches!(&*said.outcome, "missed" | "not_forwarded" | "no_page_due")
+        && script.episodes.iter().any(|it| hides(it.disturbance))
 }
 
 fn interview(script: &Script) -> Interview {
@@ -250,10 +262,13 @@ fn interview(script: &Script) -> Interview {
         }
     });
 
-    let false_ones = interview.said.iter().filter(|it| !it.is_true(script, &played));
-    interview
-        .contradictions
-        .extend(false_ones.map(|it| format!("The receivers contradict {it:?}")));
+    for said in interview.said.iter_mut().filter(|it| !it.is_true(script, &played)) {
+        if may_hide_page(script, said) && said.has_reached(&played.pager) {
+            said.outcome = "wrong: a page went unseen".to_owned();
+        } else {
+            interview.contradictions.push(format!("The receivers contradict {said:?}"));
+        }
+    }
     interview
 }
 
