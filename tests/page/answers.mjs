@@ -129,7 +129,7 @@ const tests = {
     await tocsin.push([ended('Late', labels)]);
     if (setup === 'both roots') {
       await eventually(async () => (await explained(tocsin, 'Late')).answer.outcome !== 'waiting');
-      return assert.match(await openRow(site, 'Late', 'Notified'), /Local routes: local.* was notified/);
+      return assert.match(await openRow(site, 'Late', /Notified:\s*local/), /Local routes: local.* was notified/);
     }
 
     await tocsin.stop();
