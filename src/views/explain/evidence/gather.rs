@@ -20,8 +20,8 @@ use crate::history::{
     RecordedFiring, Scope,
 };
 use crate::model::{
-    Alert, ConfirmationState, FiringFacts, LabelSet, Matchers, Silence, Timestamp, UpstreamMute,
-    hash_labels, truncate_for_display,
+    Alert, ConfirmationState, FiringFacts, LabelSet, Matchers, PagesMissed, Silence, Timestamp,
+    UpstreamMute, hash_labels, truncate_for_display,
 };
 
 /// Clients may round `startsAt` down to whole seconds.
@@ -118,6 +118,8 @@ fn of_all_roots(
     let of = |root, past| of_alert(sources, question, root, labels, past, gaps);
     let Some(mut first) = of(Root::First, past.clone())? else { return Ok(None) };
     let plan = first.config.routing.rules.plan().filter(|plan| plan.has_second_root()).cloned();
+    // `PagesMissed` goes only to the backup.
+    let plan = plan.filter(|_| PagesMissed::of(labels).is_none());
     let Some(plan) = plan else { return narrow(first, sources, question).map(Some) };
     let Some(mut local) = of(Root::Second, past)? else { return Ok(None) };
 
