@@ -39,7 +39,9 @@ async fn a_held_resolve_keeps_waiting_and_is_not_lost() {
             let address = ALERTMANAGER.parse().expect("an address");
             let restarted = Sink::start_with_uptime(address, STARTED_AT.to_owned()).await;
             let receiver = Sink::start().await;
-            let mut tocsin = fixture.tocsin(&restarted, &receiver);
+            // In the first day of a fixture, the lost firing would be delivered late.
+            let builder = fixture.builder(restarted.address().to_string(), &receiver);
+            let mut tocsin = builder.flag("--alertmanager.late-max-age=0s").build();
             tocsin.start().await;
             restarted.wait_for_body(|body| body.to_string().contains("Firing")).await;
 
