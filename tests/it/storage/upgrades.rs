@@ -19,9 +19,9 @@ use crate::harness::{
 };
 use crate::seeds;
 
-const RELEASES: [&str; 15] = [
+const RELEASES: [&str; 16] = [
     "e485d82", "dd421ce", "fa136ed", "06d56cfd", "f5d07dc7", "e8846880", "f1255104", "0b48b744",
-    "ca7bdf7d", "2fd80dd0", "535ae414", "983478d4", "470ef777", "34cf5e7e", "95c8a392",
+    "ca7bdf7d", "2fd80dd0", "535ae414", "983478d4", "470ef777", "34cf5e7e", "95c8a392", "4d8aa4a5",
 ];
 
 /// Where the receiver listened, since 0.4.0.
