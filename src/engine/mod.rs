@@ -82,7 +82,7 @@ pub use routing::root::Root;
 pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;
 pub use store::alerts::StoredAlert;
-pub use store::claim::Pusher;
+pub use store::claim::{JobRun, Pusher};
 pub use store::direct_path::DirectPath;
 pub use store::disagreements::Disagreement;
 pub use store::ends::Audience;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::rules::Rules;
-use crate::engine::Pusher;
 use crate::engine::Report;
-use crate::model::{Alert, HashedMap, LabelSet, Receipt, Run, Timestamp, hash_labels, statepb};
+use crate::engine::{JobRun, Pusher};
+use crate::model::{Alert, HashedMap, LabelSet, Receipt, Timestamp, hash_labels, statepb};
 
 /// An event to record.
 #[derive(Debug, Clone)]
@@ -91,8 +91,8 @@ pub struct PushOrigin {
     pub(crate) sender: Arc<str>,
     pub(crate) kind: PushKind,
     pub(crate) pusher: Pusher,
-    /// The run whose result a job pushes, if its wrapper says.
-    pub(crate) run: Option<Run>,
+    /// `None` unless a job pushes its result.
+    pub(crate) job: Option<JobRun>,
     /// Whether the request waited in a socket, and the client has given up on it.
     pub(crate) is_abandoned: bool,
     pub(crate) is_over_socket: bool,

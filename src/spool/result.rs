@@ -15,16 +15,18 @@ pub(crate) const RESOLVE_MARGIN: Duration = Duration::from_secs(60);
 /// Long enough that the alert of a rare job does not time out between runs.
 pub(crate) const FIRING_DURATION: Duration = Duration::from_hours(365 * 24);
 
-/// An alert with one more field, which Alertmanager ignores.
+/// An alert with more fields, which Alertmanager ignores.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct JobResult {
     #[serde(flatten)]
     pub(crate) alert: PostableAlert,
     #[serde(rename = "tocsinRun", skip_serializing_if = "Option::is_none")]
     pub(crate) run: Option<Run>,
+    #[serde(rename = "tocsinTerminal", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_from_terminal: bool,
 }
 
-/// What the order of a [`JobResult`] depends on.
+/// What the order and the effect of a [`JobResult`] depend on.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Stamp {
     /// The hash of its labels.
@@ -33,22 +35,26 @@ pub(crate) struct Stamp {
     pub(super) at: Timestamp,
     /// 0.14.0 wrote none.
     pub(crate) run: Option<Run>,
+    pub(crate) is_from_terminal: bool,
 }
 
 impl Stamp {
     /// `None` unless `body` is one result.
     pub(crate) fn of(body: &[u8]) -> Option<Self> {
-        #[derive(Deserialize)]
-        struct WithRun {
+        #[derive(Default, Deserialize)]
+        struct Added {
             #[serde(rename = "tocsinRun")]
-            run: Run,
+            run: Option<Run>,
+            #[serde(rename = "tocsinTerminal", default)]
+            is_from_terminal: bool,
         }
 
         let [alert] = &decode_alerts(body).ok()?[..] else { return None };
         // Only a failure has a `startsAt`.
         let at = alert.starts_at.or_else(|| Some(alert.ends_at? + RESOLVE_MARGIN))?;
-        let run = serde_json::from_slice(body).ok().map(|[WithRun { run }]: [WithRun; 1]| run);
-        Some(Self { job: hash_labels(&alert.labels), at, run })
+        let [Added { run, is_from_terminal }]: [Added; 1] =
+            serde_json::from_slice(body).unwrap_or_default();
+        Some(Self { job: hash_labels(&alert.labels), at, run, is_from_terminal })
     }
 
     /// The run of a file that no wrapper holds. If that was killed in this boot, it has ended by now.

@@ -22,19 +22,19 @@ use crate::api::metrics::ApiMetrics;
 use crate::check::{CheckHandle, Tenant};
 use crate::config::{IntakeRules, set_tenant};
 use crate::daemon::{Handle, PushOutcome, clock, push_kind};
-use crate::engine::Pusher;
+use crate::engine::{JobRun, Pusher};
 use crate::forward::{leads_through, tocsin_path};
 use crate::history::{PushKind, PushOrigin};
 use crate::model::{
-    Alert, LabelSet, MatcherMode, RequestError, Run, Timestamp, decode_alerts, format_label_set,
+    Alert, LabelSet, MatcherMode, RequestError, Timestamp, decode_alerts, format_label_set,
 };
 use crate::net::Peer;
 use crate::net::blocking::run_sized;
 use crate::spool::{Stamp, restore_times};
 use crate::views::explain::RelabelDrops;
 
-const REFUSED: &str = "another user fired this alert, and a user outside tocsin's group cannot end or \
-                       shorten it. Root or a member can, with `tocsin alert expire`";
+const REFUSED: &str = "another user fired this alert, so this push cannot end or shorten it. Root or \
+                       a member of tocsin's group can, with `tocsin alert expire`";
 
 #[derive(Clone)]
 pub struct Intake {
@@ -171,12 +171,12 @@ impl Intake {
         metrics: &ApiMetrics,
         client: &str,
         pusher: Pusher,
-        (body, run): (&[u8], Option<Run>),
+        (body, job): (&[u8], JobRun),
     ) -> bool {
         let push = Push { pusher, ..Push::spooled(daemon, metrics, client) };
         match self.decode(push, body) {
             Ok(mut batch) => {
-                batch.push.run = run;
+                batch.push.job = Some(job);
                 let response = self.store(push, batch, Arc::default()).await;
                 response.status() != StatusCode::SERVICE_UNAVAILABLE
             }
@@ -337,7 +337,11 @@ fn accept(
     let posted = decode_alerts(body)?;
     let stamp = if kind == PushKind::Job { Stamp::of(body) } else { None };
     let mut origin = PushOrigin::from_sender(client);
-    (origin.kind, origin.pusher, origin.run) = (kind, pusher, stamp.and_then(|it| it.run));
+    (origin.kind, origin.pusher) = (kind, pusher);
+    origin.job = (kind == PushKind::Job).then(|| JobRun {
+        run: stamp.and_then(|it| it.run),
+        is_from_terminal: stamp.is_some_and(|it| it.is_from_terminal),
+    });
 
     let mut batch = Batch {
         push: origin,

@@ -24,7 +24,7 @@ use crate::api::http::query::Query;
 use crate::api::http::web_config::WebConfig;
 use crate::api::metrics::ApiMetrics;
 use crate::daemon::{Handle, JOB_USER_AGENT, clock};
-use crate::engine::Pusher;
+use crate::engine::{JobRun, Pusher};
 use crate::net::Peer;
 use crate::spool::{Content, DIRECTORY, DefaultAddress, RUN_PARAMETER, Reader, SpoolError};
 
@@ -158,7 +158,8 @@ impl SpoolTask {
                 Content::Result { stamp, .. } if held.contains(&stamp.job) => continue,
                 Content::Result { stamp, body } => {
                     let pusher = self.pusher(entry.uid, is_open_to_all).await;
-                    let result = (&body[..], stamp.ended_run());
+                    let (run, is_from_terminal) = (stamp.ended_run(), stamp.is_from_terminal);
+                    let result = (&body[..], JobRun { run, is_from_terminal });
                     if !intake.post_spooled(daemon, metrics, &client, pusher, result).await {
                         held.insert(stamp.job);
                         continue;

@@ -13,7 +13,7 @@ mod stderr;
 mod timing;
 
 use std::ffi::OsString;
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -78,7 +78,9 @@ impl AlertOnFailure {
         let (copier, pipe) = self.include_stderr.then(start_copier).flatten().unzip();
         let report = Report::start(&job.labels);
         let timing = Timing::start(&job.labels);
-        let while_running = |alert| JobResult { alert, run: timing.running() };
+        // Only stdin shows a person. In a container, cron's output often goes to a terminal.
+        let is_from_terminal = io::stdin().is_terminal();
+        let while_running = |alert| JobResult { alert, run: timing.running(), is_from_terminal };
         let outbox =
             Outbox::open(&job.name, self.url.as_deref(), while_running(report.unfinished()));
         drop(reserved);
@@ -107,7 +109,7 @@ impl AlertOnFailure {
             });
             report.failed(end, signal, stderr)
         };
-        outbox.finish(&JobResult { alert, run: timing.finish() });
+        outbox.finish(&JobResult { alert, run: timing.finish(), is_from_terminal });
 
         // Exiting would kill the surviving processes with SIGPIPE, and lose what a slow reader has
         // not taken yet.

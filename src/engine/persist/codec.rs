@@ -22,7 +22,7 @@ use crate::model::{AlertId, Balance, Destination, LabelSet, Timestamp};
 
 /// The version of the records and snapshots that are written. See `docs/dev/storage.md` before
 /// changing the format.
-pub(crate) const VERSION: u8 = 13;
+pub(crate) const VERSION: u8 = 14;
 
 /// A larger count means corruption. Sums of smaller ones cannot overflow.
 const MAX_COUNT: u64 = 1 << 48;

@@ -29,7 +29,7 @@ use super::codec::{
     DecodeError, Reader, VERSION, Writer, read_destination, read_id, write_destination, write_id,
 };
 use super::delivery_record::DeliveryRecord;
-use super::legacy::{v2, v5, v12};
+use super::legacy::{v2, v5, v12, v13};
 use super::record_kind::{
     ALERTS, ATTEMPTED, CLAIMED, COMPRESSED, DELIVERY, DESTINATIONS, JOINED, LATE, OUTCOMES,
     REJECTED, REMOVED, RESTARTED, UNREACHABLE, begin_record,
@@ -231,6 +231,9 @@ pub(crate) fn decode(record: &[u8]) -> Result<(Timestamp, Record), DecodeError> 
             Record::Late(reader.value::<v12::LateStep>("step of late delivery")?.into())
         }
         LATE => Record::Late(reader.value("step of late delivery")?),
+        CLAIMED if version <= v13::VERSION => {
+            Record::Claimed(v13::upgrade(reader.value("claims")?))
+        }
         CLAIMED => Record::Claimed(reader.value("claims")?),
         REJECTED => {
             let destination = read_destination(&mut reader)?;

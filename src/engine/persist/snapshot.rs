@@ -34,7 +34,7 @@ use super::codec::{
 use super::delivery_snapshot;
 use super::delivery_snapshot::SILENCE_OWNERS;
 use super::ledger_snapshot::{self, FORWARDING, KEPT_EVENTS};
-use super::legacy::{self, v9, v12};
+use super::legacy::{self, v9, v12, v13};
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
 use crate::engine::engine::Engine;
@@ -345,7 +345,12 @@ impl Snapshot {
             engine.ledger.lost_events = Reader::new(content).value("lost events")?;
         }
         if let Some((_, content)) = self.delivery.iter().find(|(it, _)| *it == CLAIMS) {
-            engine.alerts.set_claims(Reader::new(content).value("claims")?);
+            let mut reader = Reader::new(content);
+            engine.alerts.set_claims(if self.version <= v13::VERSION {
+                v13::upgrade(reader.value("claims")?)
+            } else {
+                reader.value("claims")?
+            });
         }
         engine.backup_on_restore();
         if self.version <= v9::VERSION {

@@ -4,9 +4,18 @@
 //! replay needs only the claims.
 
 use super::alerts::{Alerts, StoredAlert};
-use super::claim::{Claim, Pusher};
+use super::claim::{Claim, JobRun, Pusher};
 use crate::engine::engine::Engine;
-use crate::model::{Accepted, Alert, AlertId, Change, LabelSet, Run, Timestamp};
+use crate::model::{Accepted, Alert, AlertId, Change, LabelSet, Timestamp};
+
+/// What the successes in a job's push have done, if they do not resolve their alert.
+#[derive(Debug, Default)]
+pub(crate) struct Unresolved {
+    /// The claims that are left, for `Input::Claimed`.
+    pub(crate) claims: Vec<(AlertId, Claim)>,
+    /// The alerts that are another user's, and of which the success has ended nothing.
+    pub(crate) refused: Vec<LabelSet>,
+}
 
 impl Alerts {
     /// The claims that differ from the default, sorted.
@@ -28,17 +37,21 @@ impl Alerts {
 
 impl Engine {
     /// Removes the states with which an outside user would end or shorten another's firing, and
-    /// returns their labels.
+    /// returns their labels. A job's successes are left to [`Self::order_run`].
     pub(crate) fn refuse_ends(
         &self,
         now: Timestamp,
         alerts: &mut Vec<Alert>,
         pusher: Pusher,
+        job: Option<JobRun>,
     ) -> Vec<LabelSet> {
         let Pusher::Outside(user) = pusher else { return Vec::new() };
-        let is_anothers = |it: &&StoredAlert| it.claim.owner.is_some_and(|owner| owner != user);
+        let is_anothers = |it: &&StoredAlert| it.claim.has_other_than(user);
 
         let refused = alerts.extract_if(.., |alert| {
+            if job.is_some() && alert.is_resolved_at(now) {
+                return false;
+            }
             let stored = self.alerts.get(&alert.labels).filter(is_anothers);
             let Some(stored) = stored.filter(|it| self.is_firing_or_kept(it, now)) else {
                 return false;
@@ -59,25 +72,38 @@ impl Engine {
         refused.map(|alert| alert.labels).collect()
     }
 
-    /// Removes a run's success that does not resolve the job's failure. If the clock was set back,
+    /// Removes a run's success unless it ends every failure of the job. If the clock was set back,
     /// also redates the result, so that no firing ends before its start or starts within the last one.
-    pub(crate) fn order_run(&self, now: Timestamp, alerts: &mut Vec<Alert>, run: &Run) {
+    pub(crate) fn order_run(
+        &self,
+        now: Timestamp,
+        alerts: &mut Vec<Alert>,
+        pusher: Pusher,
+        job: JobRun,
+    ) -> Unresolved {
+        let user = job.user(pusher);
+        let mut unresolved = Unresolved::default();
         alerts.retain_mut(|alert| {
             let Some(stored) = self.alerts.get(&alert.labels) else { return true };
-            match (stored.phase, alert.is_resolved_at(now)) {
-                (Change::Firing, true) => {
-                    if alert.ends_at <= stored.alert.starts_at {
-                        (alert.starts_at, alert.ends_at) = (now, now);
-                    }
-                    stored.claim.failed.as_ref().is_none_or(|failed| run.resolves(failed))
-                }
-                (Change::Resolved, false) => {
-                    alert.starts_at = alert.starts_at.max(stored.alert.ends_at.min(now));
-                    true
-                }
-                (Change::Firing, false) | (Change::Resolved, true) => true,
+            if job.run.is_some() {
+                redate(alert, stored, now);
             }
+            if !alert.is_resolved_at(now) || !self.is_firing_or_kept(stored, now) {
+                return true;
+            }
+
+            let left = stored.claim.after_success(user, job.run);
+            if left == Claim::default() {
+                return true;
+            }
+            if left != stored.claim {
+                unresolved.claims.push((stored.id, left));
+            } else if user.is_some_and(|user| left.has_other_than(user)) {
+                unresolved.refused.push(alert.labels.clone());
+            }
+            false
         });
+        unresolved
     }
 
     /// The claims that a push has changed, for `Input::Claimed`.
@@ -85,21 +111,32 @@ impl Engine {
         &self,
         accepted: &[Accepted],
         pusher: Pusher,
-        run: Option<Run>,
+        job: Option<JobRun>,
     ) -> Vec<(AlertId, Claim)> {
         let claim_of = |state: &Accepted| {
-            let is_new = state.change == Some(Change::Firing);
-            if !is_new && run.is_none() {
+            if state.change != Some(Change::Firing) && job.is_none() {
                 return None;
             }
 
             let stored = self.alerts.get_by_id(state.id).filter(|it| it.phase == Change::Firing)?;
-            let Claim { owner, failed } = &stored.claim;
-            let failed = run.map(|run| failed.as_ref().map_or(run, |it| run.joined(it)));
-            let owner = if is_new { pusher.user() } else { *owner };
-            let claim = Claim { owner, failed: failed.map(Box::new) };
+            let claim = match job {
+                Some(job) => stored.claim.after_failure(job.user(pusher), job.run),
+                None => Claim { owner: pusher.user(), ..Claim::default() },
+            };
             (claim != stored.claim).then_some((state.id, claim))
         };
         accepted.iter().filter_map(claim_of).collect()
+    }
+}
+
+fn redate(result: &mut Alert, stored: &StoredAlert, now: Timestamp) {
+    match (stored.phase, result.is_resolved_at(now)) {
+        (Change::Firing, true) if result.ends_at <= stored.alert.starts_at => {
+            (result.starts_at, result.ends_at) = (now, now);
+        }
+        (Change::Resolved, false) => {
+            result.starts_at = result.starts_at.max(stored.alert.ends_at.min(now));
+        }
+        (Change::Firing, _) | (Change::Resolved, true) => {}
     }
 }

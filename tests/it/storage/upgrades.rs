@@ -3,6 +3,7 @@
 
 mod events;
 mod history;
+mod jobs;
 mod main_mode;
 mod restarted;
 mod two_roots;
@@ -64,6 +65,7 @@ impl Fixture {
             "events" | "backup" => &RELEASES[8..],
             "missed" => &RELEASES[9..],
             "restarted" => &RELEASES[10..],
+            "jobs" => &RELEASES[15..],
             _ => &RELEASES,
         };
         releases.iter().copied().flat_map(endings)

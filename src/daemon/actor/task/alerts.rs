@@ -21,7 +21,7 @@ impl EngineTask {
         push: &PushOrigin,
     ) -> PushResult {
         let Dependencies { engine, expected_alerts, watchdogs, .. } = &mut self.deps;
-        let refused = engine.refuse_ends(now, &mut alerts, push.pusher);
+        let mut refused = engine.refuse_ends(now, &mut alerts, push.pusher, push.job);
 
         // A person who clears a job's alert has not run the job.
         let is_expire = push.kind == PushKind::Expire;
@@ -31,14 +31,17 @@ impl EngineTask {
         let silent = watchdogs.receive(now, &alerts, may_end_watch);
 
         // This comes last, because a success that resolves nothing is still a run.
-        if let Some(run) = &push.run {
-            engine.order_run(now, &mut alerts, run);
-        }
+        let unresolved = push.job.map(|job| engine.order_run(now, &mut alerts, push.pusher, job));
+        let unresolved = unresolved.unwrap_or_default();
+        refused.extend(unresolved.refused);
+        let claimed = (!unresolved.claims.is_empty())
+            .then(|| engine.handle(now, Input::Claimed(unresolved.claims)).record);
+        let claimed_at = claimed.flatten().map(|record| self.deps.journal.append(record));
 
         let result = self.push(now, alerts, path, push);
         self.raise_missing_alerts(now, missing);
         silent.into_iter().for_each(|alert| self.push_own_alert(now, alert));
-        PushResult { refused, ..result }
+        PushResult { refused, position: result.position.max(claimed_at), ..result }
     }
 
     fn push(
@@ -58,7 +61,7 @@ impl EngineTask {
             let ids = handled.accepted.iter().map(|state| state.id).collect();
             self.deps.engine.handle(now, Input::Withdrawn(ids)).record
         });
-        let claims = self.deps.engine.claims_of(&handled.accepted, push.pusher, push.run);
+        let claims = self.deps.engine.claims_of(&handled.accepted, push.pusher, push.job);
         let claimed = (!claims.is_empty())
             .then(|| self.deps.engine.handle(now, Input::Claimed(claims)).record);
         self.publish_changes();

@@ -15,6 +15,7 @@
 pub(super) mod requests;
 pub(crate) mod v1;
 pub(crate) mod v12;
+pub(crate) mod v13;
 pub(crate) mod v2;
 pub(crate) mod v3;
 pub(crate) mod v5;

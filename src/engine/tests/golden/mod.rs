@@ -144,6 +144,14 @@ fn snapshots_of_every_version_restore_the_same_state() {
 }
 
 #[test]
+fn snapshots_keep_their_claims_since_version_13() {
+    for version in 13..=VERSION {
+        let claims = restore(&golden(version)).alerts.claims();
+        assert_eq!(claims, snapshot::engine().alerts.claims(), "version {version}");
+    }
+}
+
+#[test]
 fn a_restored_snapshot_encodes_to_the_same_bytes() {
     let golden = golden(VERSION);
     for (name, bytes) in snapshot::sections(&restore(&golden)) {

@@ -14,7 +14,7 @@ use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
-use crate::engine::store::claim::Claim;
+use crate::engine::store::claim::{Claim, Failure};
 use crate::engine::store::ends::{Grace, Reach};
 use crate::model::lz4::Compressor;
 use crate::model::{
@@ -47,6 +47,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         ("attempted".to_owned(), record::attempted(at(10), &destination(), true)),
         ("unreachable".to_owned(), record::unreachable(at(10), &destination())),
         ("claimed".to_owned(), record::claimed(at(10), &[(AlertId(7), claim())])),
+        ("claimed/shared".to_owned(), record::claimed(at(10), &[(AlertId(7), shared_claim())])),
         ("restarted".to_owned(), record::restarted(at(10), &destination())),
     ];
     samples.extend(outcomes());
@@ -87,7 +88,12 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
 
 pub(super) fn claim() -> Claim {
     let failed = Run { boot: 1, began: 2, ended: Some(3), ended_last: true };
-    Claim { owner: Some(1000), failed: Some(Box::new(failed)) }
+    Claim { owner: None, failures: Box::new([Failure { user: Some(1000), run: Some(failed) }]) }
+}
+
+fn shared_claim() -> Claim {
+    let failures = [claim().failures[0], Failure { user: None, run: None }];
+    Claim { owner: Some(1001), failures: Box::new(failures) }
 }
 
 /// These matches stop compiling when there is a new record kind or entry. Add a sample for it

@@ -14,7 +14,7 @@ async fn run_as(tocsin: &Tocsin, uid: u32, line: &str) -> String {
 
     let user = format!("setpriv --reuid={uid} --regid={uid} --clear-groups");
     let line = format!(
-        "cd /; WRAP='/var/spool/binary alert-on-failure Export' {user} sh -c '{line}' 2>&1"
+        "cd /; WRAP='/var/spool/binary alert-on-failure Export' {user} sh -c '{line}' 2>&1 </dev/null"
     );
     String::from_utf8_lossy(&run(tocsin, &line).await.stdout).into_owned()
 }
@@ -109,13 +109,61 @@ async fn only_the_user_whose_run_failed_resolves_it() {
         assert_eq!(tocsin.firing("alertname").await, ["Export"]);
         wait_for_finding(&tocsin, "UID 1002: Export: another user fired this alert").await;
 
-        // A failure of its own does not make the alert the other user's.
-        let printed = run_as(&tocsin, 1002, "$WRAP false; $WRAP true").await;
+        // The first success ends the other user's own failure, and the second has none to end.
+        assert_eq!(run_as(&tocsin, 1002, "$WRAP false; $WRAP true").await, "");
+        let printed = run_as(&tocsin, 1002, "$WRAP true").await;
         assert!(printed.contains("tocsin alert expire") && !printed.contains(SPOOL), "{printed}");
         assert_eq!((tocsin.firing("alertname").await.len(), spooled().len()), (1, 0));
 
         assert_eq!(run_as(&tocsin, 1001, "$WRAP true").await, "");
         assert_eq!(tocsin.firing("alertname").await, [""; 0]);
+    })
+    .await;
+}
+
+/// Runs the job with `program`, and returns true if its alert then fires.
+async fn fires_after(tocsin: &Tocsin, uid: u32, program: &str) -> bool {
+    run_as(tocsin, uid, &format!("$WRAP {program}")).await;
+    !tocsin.firing("alertname").await.is_empty()
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_shared_alert_fires_until_every_user_has_succeeded() {
+    with_spool(module_path!(), "a_shared_alert_fires_until_every_user_has_succeeded", async {
+        let mut tocsin = on_default_port(TocsinBuilder::forwarding_to(&[])).start().await;
+        for (uid, program) in [(1001, "false"), (0, "true"), (1002, "false"), (1001, "true")] {
+            assert!(fires_after(&tocsin, uid, program).await, "{uid} {program}");
+        }
+        tocsin.crash_and_restart().await;
+        assert!(!fires_after(&tocsin, 1002, "true").await);
+
+        for uid in [0, 1001] {
+            assert!(fires_after(&tocsin, uid, "false").await);
+        }
+        tocsin.command(&["alert", "expire", "Export"]).await;
+        assert_eq!(tocsin.firing("alertname").await, [""; 0]);
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn only_a_members_run_from_a_terminal_is_a_test() {
+    with_spool(module_path!(), "only_a_members_run_from_a_terminal_is_a_test", async {
+        let mut tocsin = on_default_port(TocsinBuilder::forwarding_to(&[])).build();
+        let on_terminal = |program: &str| format!(r#"script -qec "$WRAP {program}" /dev/null"#);
+        run_as(&tocsin, 0, &on_terminal("false")).await;
+        tocsin.start().await;
+        wait_until_taken().await;
+        assert_eq!(tocsin.firing("alertname").await, ["Export"]);
+        assert!(!fires_after(&tocsin, 1001, "true").await);
+
+        assert!(fires_after(&tocsin, 1001, "false").await);
+        for (uid, is_firing) in [(1002, true), (0, false)] {
+            run_as(&tocsin, uid, &on_terminal("true")).await;
+            assert_eq!(tocsin.firing("alertname").await.len(), usize::from(is_firing), "{uid}");
+        }
     })
     .await;
 }
