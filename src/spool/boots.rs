@@ -23,10 +23,28 @@ const MAX_BOOTS: usize = 1_000;
 pub(crate) static BOOT: LazyLock<Option<u64>> =
     LazyLock::new(|| Some(xxh64(&fs::read("/proc/sys/kernel/random/boot_id").ok()?, 0)));
 
-/// The monotonic clock, in nanoseconds. Unlike an `Instant`, it can be passed to another process.
+/// The host's monotonic clock, in nanoseconds. Unlike an `Instant`, it can be passed to another
+/// process, even one in another time namespace.
 pub(crate) fn uptime() -> u64 {
+    static OFFSET: LazyLock<i64> = LazyLock::new(|| namespace_offset().unwrap_or(0));
+
     let time = clock_gettime(ClockId::Monotonic);
-    time.tv_sec.unsigned_abs() * 1_000_000_000 + time.tv_nsec.unsigned_abs() as u64
+    let time = time.tv_sec.unsigned_abs() * 1_000_000_000 + time.tv_nsec.unsigned_abs() as u64;
+    time.saturating_sub_signed(*OFFSET)
+}
+
+/// How many nanoseconds this process's monotonic clock is ahead of the host's.
+fn namespace_offset() -> Option<i64> {
+    // The file describes the children's namespace, which older kernels do not enter on `exec`.
+    let namespace = |name| fs::read_link(Path::new("/proc/self/ns").join(name)).ok();
+    if namespace("time")? != namespace("time_for_children")? {
+        return None;
+    }
+
+    let offsets = fs::read_to_string("/proc/self/timens_offsets").ok()?;
+    let line = offsets.lines().find_map(|line| line.strip_prefix("monotonic"))?;
+    let mut numbers = line.split_whitespace().map(|number| number.parse::<i64>().ok());
+    numbers.next()??.checked_mul(1_000_000_000)?.checked_add(numbers.next()??)
 }
 
 /// Gives the running boot a link, unless it has one. Without it, only the order suffers.

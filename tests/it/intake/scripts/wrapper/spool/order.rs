@@ -5,12 +5,14 @@ use std::process::Stdio;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Child;
 
-use super::{ROUTING, SPOOL, on_default_port, script, spooled, wait_for_scan, with_spool};
+use super::{ROUTING, SPOOL, on_default_port, run, script, spooled, wait_for_scan, with_spool};
 use crate::harness::{Tocsin, TocsinBuilder, shell};
 use crate::seeds;
 
-/// Runs a program with the monotonic clock in the file `uptime`, and the wall clock in `offset`.
-const ON_HOST: &str = r#"exec unshare --time --monotonic="$(cat uptime)" env \
+/// Runs a program with the monotonic clock in the file `uptime`, and the wall clock in `offset`. The
+/// time namespace stands for a boot, so the program must not see its offsets.
+const ON_HOST: &str = r#"exec unshare --time --monotonic="$(cat uptime)" --mount \
+    sh -c 'mount --bind /dev/null /proc/$$/timens_offsets && exec "$@"' sh env \
     'LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1' FAKETIME_TIMESTAMP_FILE=offset \
     FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_DISABLE_SHM=1"#;
 const JOBS: [&str; 2] = ["A", "B"];
@@ -209,6 +211,23 @@ async fn random_runs_leave_each_alert_in_the_state_of_its_job() {
             }
         }
         host.firing().await;
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn runs_in_different_time_namespaces_keep_their_order() {
+    with_spool(module_path!(), "runs_in_different_time_namespaces_keep_their_order", async {
+        let mut tocsin = on_default_port(TocsinBuilder::new(ROUTING)).build();
+        let ahead = "unshare --time --monotonic=86400 --fork";
+        run(&tocsin, &format!("{ahead} $WRAP true; $WRAP false")).await;
+        tocsin.start().await;
+        wait_for_scan(&tocsin).await;
+        assert_eq!(tocsin.firing("alertname").await, ["Export"]);
+
+        run(&tocsin, &format!("{ahead} $WRAP false; $WRAP true")).await;
+        assert_eq!(tocsin.firing("alertname").await, [""; 0]);
     })
     .await;
 }
