@@ -13,6 +13,7 @@
 
 mod boots;
 mod reader;
+mod released;
 mod result;
 mod status;
 mod writer;

@@ -14,6 +14,7 @@ use rustix::io::Errno;
 use rustix::process::geteuid;
 
 use super::boots::{BOOT, Boots};
+use super::released::Released;
 use super::{DIRECTORY, MAX_FILE_BYTES, MAX_RUNS_PER_USER, Stamp};
 use crate::model::{Run, Timestamp};
 
@@ -85,9 +86,17 @@ impl Order {
 pub(crate) struct Reader {
     /// The files that could not be removed. Each is taken only once.
     stuck: HashSet<OsString>,
+    released: Released,
+    /// Whether the last scan has succeeded, and found nothing to take.
+    was_idle: bool,
 }
 
 impl Reader {
+    /// Returns false if a scan would find no result. It opens no file.
+    pub(crate) fn may_have_results(&mut self) -> bool {
+        !self.was_idle || self.released.may_have_any()
+    }
+
     /// Lists the files to take, oldest result first. Unless `is_open_to_all`, only tocsin's group
     /// may add more, because a file would bypass the login or the socket's permissions.
     pub(crate) fn scan(
@@ -95,7 +104,9 @@ impl Reader {
         is_open_to_all: bool,
         now: Timestamp,
     ) -> Result<Vec<Entry>, SpoolError> {
+        self.was_idle = false;
         prepare_directory(if is_open_to_all { MODE_FOR_ALL } else { MODE_FOR_GROUP })?;
+        self.released.watch();
 
         // All names are listed before any lock is tested. Otherwise a run could end after its test,
         // and the next run would be taken without it.
@@ -132,6 +143,7 @@ impl Reader {
         if runs.all(|run| Some(run.boot) == *BOOT) {
             boots.forget_earlier();
         }
+        self.was_idle = entries.is_empty();
         entries.sort_by_cached_key(|(stamp, _)| stamp.map(|it| Order::of(&it, &boots)));
         Ok(entries.into_iter().map(|(_, entry)| entry).collect())
     }

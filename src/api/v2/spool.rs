@@ -15,7 +15,7 @@ use std::{io, thread};
 
 use http::{Request, StatusCode};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use super::intake::Intake;
@@ -114,13 +114,18 @@ impl SpoolTask {
         thread::Builder::new().name("spool".to_owned()).spawn(run).map(drop)
     }
 
-    /// Scans at once, for each job's push, and periodically. Never returns.
+    /// Scans at once, periodically, and for a job's push if a result may be waiting. Never returns.
     async fn run(&self, intake: &Intake, mut pushes: mpsc::Receiver<WaitingPush>) {
         let mut reader = Reader::default();
         let mut waiting: Vec<WaitingPush> = Vec::new();
+        let mut scan_at = Instant::now();
         loop {
-            let taken = self.take_all(intake, &mut reader).await;
-            self.daemon.spool().record(taken.as_ref().err());
+            let mut taken = Ok(HashSet::new());
+            if scan_at <= Instant::now() || reader.may_have_results() {
+                taken = self.take_all(intake, &mut reader).await;
+                self.daemon.spool().record(taken.as_ref().err());
+                scan_at = Instant::now() + SCAN_INTERVAL;
+            }
 
             for WaitingPush { run, job, reply } in waiting.drain(..) {
                 let is_taken = || run.as_ref().is_some_and(|run| !reader.is_waiting(run));
@@ -133,7 +138,7 @@ impl SpoolTask {
                 });
             }
             let next = pushes.recv_many(&mut waiting, MAX_WAITING_PUSHES);
-            let _count = timeout(SCAN_INTERVAL, next).await;
+            let _count = timeout_at(scan_at, next).await;
         }
     }
 

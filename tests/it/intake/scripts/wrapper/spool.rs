@@ -62,7 +62,7 @@ async fn wait_until_taken() {
     eventually("the spool is empty", || async { spooled().is_empty().then_some(()) }).await;
 }
 
-/// Returns once tocsin has scanned the spool, for which a job's push waits.
+/// Returns once tocsin has taken the results that it can, for which a job's push waits.
 async fn wait_for_scan(tocsin: &Tocsin) {
     let output = run(tocsin, "tocsin alert-on-failure Other -- true").await;
     assert!(output.status.success(), "{output:?}");
