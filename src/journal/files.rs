@@ -18,8 +18,10 @@ use super::Error;
 pub(super) const SET_ASIDE_PREFIX: &str = "set-aside-";
 pub(super) const LOCK_NAME: &str = "lock";
 
-/// A segment is extended with this many zeros at a time. That pays off only for small commits.
+/// A segment is extended to end in this many zeros. That pays off only for small commits.
 const PREALLOCATE_BYTES: usize = 256 << 10;
+/// It is extended before fewer than these are left, so that some commits fit on a full disk.
+const RESERVE_BYTES: usize = PREALLOCATE_BYTES / 2;
 const SMALL_COMMIT_BYTES: usize = PREALLOCATE_BYTES / 8;
 
 /// A lock on the directory, held until it is dropped.
@@ -165,6 +167,11 @@ pub trait Output: Send {
     /// Preallocates space for appends of about `bytes`. The file may end in zeros until it is
     /// dropped.
     fn prepare(&mut self, _bytes: usize) {}
+
+    /// How many bytes can be appended without taking free space.
+    fn preallocated(&self) -> u64 {
+        0
+    }
 
     /// Makes the appended bytes durable. After an error, the file must not be used again.
     fn sync(&mut self) -> io::Result<()>;
@@ -362,11 +369,21 @@ impl Output for NewFile {
     /// Small commits overwrite preallocated zeros. Syncing a file that has grown also writes its
     /// metadata, and takes twice as long.
     fn prepare(&mut self, bytes: usize) {
-        if bytes <= SMALL_COMMIT_BYTES && self.end + bytes as u64 > self.zeros_end {
-            self.zeros_end = self.end + PREALLOCATE_BYTES as u64;
-            // Ignore errors: the commit may fit even if the zeros do not.
-            drop(self.file.write_all_at(&vec![0; PREALLOCATE_BYTES], self.end));
+        let left = self.preallocated() as usize;
+        if bytes > SMALL_COMMIT_BYTES || left >= bytes + RESERVE_BYTES {
+            return;
         }
+
+        let zeros = vec![0; PREALLOCATE_BYTES - left];
+        self.zeros_end = match self.file.write_all_at(&zeros, self.end + left as u64) {
+            Ok(()) => self.end + PREALLOCATE_BYTES as u64,
+            // The commit may fit even if only some of the zeros do.
+            Err(_) => Input::bytes(&self.file).unwrap_or(self.zeros_end),
+        };
+    }
+
+    fn preallocated(&self) -> u64 {
+        self.zeros_end.saturating_sub(self.end)
     }
 
     fn sync(&mut self) -> io::Result<()> {

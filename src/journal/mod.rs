@@ -22,6 +22,8 @@
 //! - The queue ([`Options::buffer_bytes`]), disk usage ([`Options::retention_bytes`],
 //!   [`Options::retention_age`]) and commit time are bounded.
 //! - The journal does not fill its volume, as long as two snapshots fit on it; see [`Usage`].
+//! - If another program fills the volume, small commits still fit into the zeros that the active
+//!   segment has preallocated.
 //!
 //! # Files
 //!

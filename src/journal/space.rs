@@ -111,10 +111,10 @@ impl Usage {
     /// Whether to replace the log early, while a snapshot still fits.
     pub(super) fn wants_snapshot(&self) -> bool {
         let is_low = self.free.saturating_add(self.old) < self.reserve_with(MARGINS_FOR_OLD_FILES);
-        let Some(spare) = self.usable().checked_sub(self.snapshot) else { return false };
+        let spare = self.usable().saturating_sub(self.snapshot);
         let short_log = self.margin.max(self.snapshot);
         // A backup with a long log takes the history's space until another snapshot replaces it.
-        is_low && (self.log >= short_log.min(spare / 2) || self.backup > 3 * short_log)
+        is_low && spare > 0 && (self.log >= short_log.min(spare / 2) || self.backup > 3 * short_log)
     }
 
     /// Whether the state has outgrown the volume. The log must then leave some space unused, or not

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use super::Error;
 use super::files::{Entry, Lock, Output};
-use super::frame::{FileKind, FrameKind, file_header, push_frame};
+use super::frame::{FRAME_HEADER_BYTES, FileKind, FrameKind, file_header, push_frame};
 use super::quarantine::{rename_damaged, set_aside};
 use super::retention::{Retention, deletable, superseded};
 use super::shared::Shared;
@@ -49,6 +49,9 @@ struct Segment {
     first: u64,
     bytes: u64,
     file: Box<dyn Output>,
+    /// Whether a snapshot has ended it. It stays open until the next segment begins, because closing
+    /// it frees its preallocated space, which another program could take meanwhile.
+    is_ended: bool,
 }
 
 impl Writer {
@@ -129,9 +132,15 @@ impl Writer {
 
     fn commit(&mut self, records: &[Record]) -> Result<(), String> {
         let (Some(first), Some(last)) = (records.first(), records.last()) else { return Ok(()) };
-        self.check_space(records.iter().map(|record| record.payload.len() as u64).sum())?;
+        let payloads: u64 = records.iter().map(|record| record.payload.len() as u64).sum();
+        let may_grow = self.check_space(payloads);
 
-        self.segment.take_if(|segment| segment.bytes >= self.shared.options.segment_bytes);
+        let max_bytes = self.shared.options.segment_bytes;
+        self.segment.take_if(|segment| segment.is_ended || segment.bytes >= max_bytes);
+        let preallocated = self.segment.as_ref().map_or(0, |segment| segment.file.preallocated());
+        if !may_grow && preallocated < payloads + (records.len() * FRAME_HEADER_BYTES) as u64 {
+            return Err(format!("{} has no space for a snapshot", self.shared.files.location()));
+        }
         let mut segment = match self.segment.take() {
             Some(segment) => segment,
             None => self.begin_segment(first.position)?,
@@ -145,7 +154,9 @@ impl Writer {
         }
 
         let name = FileKind::Log.name(segment.first);
-        segment.file.prepare(self.buffer.len());
+        if may_grow {
+            segment.file.prepare(self.buffer.len());
+        }
         self.check_io("write", &name, segment.file.append(&self.buffer))?;
         self.check_sync("sync", &name, segment.file.sync())?;
 
@@ -160,20 +171,21 @@ impl Writer {
         Ok(())
     }
 
-    /// Makes room for a commit of `bytes`. Fails if the log must not grow.
-    fn check_space(&mut self, bytes: u64) -> Result<(), String> {
+    /// Makes room for a commit of `bytes`. Returns false if the log must not grow.
+    fn check_space(&mut self, bytes: u64) -> bool {
         if bytes < self.unchecked_bytes && self.space_checked_at.elapsed() < SPACE_CHECK_INTERVAL {
             self.unchecked_bytes -= bytes;
-            return Ok(());
+            return true;
         }
         let usage = self.make_room(bytes);
         self.space_checked_at = Instant::now();
+        if usage.is_some_and(|usage| usage.must_stop_log()) {
+            self.unchecked_bytes = 0;
+            return false;
+        }
         self.unchecked_bytes =
             usage.map_or(u64::MAX, |usage| usage.margin / SPACE_CHECKS_PER_MARGIN);
-        if usage.is_some_and(|usage| usage.must_stop_log()) {
-            return Err(format!("{} has no space for a snapshot", self.shared.files.location()));
-        }
-        Ok(())
+        true
     }
 
     /// Frees space if a commit of `bytes` would leave too little. Returns the usage before that.
@@ -204,7 +216,7 @@ impl Writer {
         self.check_io("write", &name, file.append(&header))?;
         self.check_sync("sync", &name, file.sync())?;
         self.check_sync("sync the directory of", &name, self.shared.files.sync_dir())?;
-        Ok(Segment { first, bytes: header.len() as u64, file })
+        Ok(Segment { first, bytes: header.len() as u64, file, is_ended: false })
     }
 
     /// Turns an I/O error into a message for the operator. If the disk is full, also deletes all
@@ -249,7 +261,9 @@ impl Writer {
     /// Writes a snapshot in the background. The log continues in a new segment.
     fn begin_snapshot(&mut self, request: SnapshotRequest) {
         self.join_snapshot();
-        self.segment = None;
+        if let Some(segment) = &mut self.segment {
+            segment.is_ended = true;
+        }
         let replaced = self.shared.snapshot_begins();
         let shared = Arc::clone(&self.shared);
         let position = request.position;

@@ -98,7 +98,11 @@ impl Instance {
 
     /// Takes all free space, as another program would.
     fn fill(&self) {
-        let mut file = std::fs::File::create(self.file("other")).expect("a file");
+        let mut file = std::fs::File::options()
+            .create(true)
+            .append(true)
+            .open(self.file("other"))
+            .expect("a file");
         while file.write_all(&[0; 4096]).is_ok() {}
     }
 
@@ -206,6 +210,32 @@ async fn recovers_from_a_full_volume(is_running: bool) {
 async fn the_history_makes_room_on_a_full_volume() {
     in_own_network(module_path!(), "the_history_makes_room_on_a_full_volume", async {
         tokio::join!(recovers_from_a_full_volume(true), recovers_from_a_full_volume(false));
+    })
+    .await;
+}
+
+/// The other program takes at once whatever tocsin frees.
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_few_pushes_survive_a_kill_on_a_volume_that_stays_full() {
+    let name = "a_few_pushes_survive_a_kill_on_a_volume_that_stays_full";
+    in_own_network(module_path!(), name, async {
+        let mut instance = Instance::start(24 * MEGABYTE).await;
+        instance.silence("before").await;
+
+        // Each of these pauses lets tocsin measure the free space again.
+        for number in 0..20 {
+            instance.fill();
+            instance.silence(&number.to_string()).await;
+            if number % 8 == 0 {
+                tokio::time::sleep(std::time::Duration::from_millis(1100)).await;
+            }
+        }
+        instance.tocsin.kill().await;
+        std::fs::remove_file(instance.file("other")).expect("a removal");
+        instance.tocsin.start().await;
+        instance.assert_silences_survive_a_kill(21).await;
+        instance.unmount().await;
     })
     .await;
 }
