@@ -135,7 +135,11 @@ pub(super) fn parse_first(text: &str) -> Result<(Arc<Node>, Option<LineColumn>),
 }
 
 pub(super) fn events(text: &str) -> impl Iterator<Item = Result<(Event<'_>, Span), ScanError>> {
-    let options = granit_parser::options! { flow_nesting_limit: 200, block_nesting_limit: 200 };
+    let options = granit_parser::options! {
+        flow_nesting_limit: 200,
+        block_nesting_limit: 200,
+        block_scalar_eof_without_line_feed: true
+    };
     Parser::new_from_str_with_options(text, options)
 }
 
@@ -340,6 +344,15 @@ mod tests {
     fn a_quoted_string_can_continue_at_any_indentation() {
         for text in ["- a: \"b\nc\"", "- a: 'b\n\tc'"] {
             assert_eq!(show(&parse(text).unwrap()), r#"[{a@1:3: "b c"@1:6}]"#);
+        }
+    }
+
+    /// As in Prometheus and Alertmanager. A key with a line break would be another key.
+    #[test]
+    fn a_block_scalar_at_the_end_gains_no_line_break() {
+        for (text, value) in [("a: >\n  b", "b"), ("a: |\n  b", "b"), ("a: |\n  b\n", "b\n")] {
+            let shown = show(&parse(text).unwrap());
+            assert!(shown.contains(&format!(" {value:?}@")), "{shown}");
         }
     }
 
