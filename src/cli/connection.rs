@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 
 use super::amtool::{http_client, split_credentials};
 use crate::config;
-use crate::model::{Endpoint, printable_line, redact_login};
+use crate::model::{Endpoint, complete_url, printable_line, redact_login};
 use crate::net::{HttpClient, Request, Response};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
@@ -194,10 +194,8 @@ impl Connection {
 
     /// The URL with its password redacted.
     pub(super) fn display_url(&self) -> String {
-        if Endpoint::parse(&self.url).is_err() {
-            return redact_login(&self.url);
-        }
-        config::Url::parse(&self.url).map_or_else(|_path| self.url.clone(), |url| url.to_string())
+        let url = complete_url(&self.url).ok().and_then(|url| config::Url::parse(&url).ok());
+        url.map_or_else(|| redact_login(&self.url), |url| url.to_string())
     }
 }
 

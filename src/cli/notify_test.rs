@@ -16,7 +16,7 @@ use crate::config::Config;
 use crate::config::alertmanager::ReceiverConfig;
 use crate::daemon::clock::now;
 use crate::daemon::{load_templates, matcher_mode};
-use crate::model::{LabelSet, MatcherMode, printable};
+use crate::model::{LabelSet, MatcherMode, complete_url, printable};
 use crate::notify::{
     Delivered, Failure, Integration, Metrics, NotifyContext, Sample, SeriesLabels, WarningKind,
     build_receiver_integrations,
@@ -55,7 +55,8 @@ pub(super) struct Test {
     labels: Vec<String>,
 
     /// Base URL of links in the notification.
-    #[arg(long = "web.external-url", value_name = "URL", default_value = "http://localhost:9093")]
+    #[arg(long = "web.external-url", value_name = "URL", default_value = "http://localhost:9093",
+        value_parser = complete_url)]
     external_url: String,
 
     /// Allow `exec_configs` to run programs.

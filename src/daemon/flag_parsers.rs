@@ -1,5 +1,6 @@
 //! Parses the values of the server's flags that need more than `FromStr`.
 
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use url::Url;
 
 use crate::config::SecretUrl;
 use crate::model::{
-    MatcherMode, Matchers, parse_flag_duration as parse_duration,
+    AddressError, MatcherMode, Matchers, parse_flag_duration as parse_duration, parse_http_url,
     parse_positive_duration as parse_positive, parse_selector,
 };
 
@@ -27,44 +28,45 @@ pub(super) fn negative_is_zero<T: Default, E>(
 /// Parses the URL of a server. The usual error would repeat a password in the value.
 #[derive(Clone)]
 pub(crate) struct ServerUrl {
-    error: &'static str,
+    form: &'static str,
+    /// The flag for its credentials.
+    http_config: &'static str,
 }
 
 impl ServerUrl {
     pub(crate) const PROMETHEUS: Self = Self {
-        error: "--prometheus.url must be like http://localhost:9090, with an optional path. \
-                Credentials go in --prometheus.http.config.file\n",
+        form: "--prometheus.url must be like http://localhost:9090",
+        http_config: "--prometheus.http.config.file",
     };
     pub(crate) const ALERTMANAGER: Self = Self {
-        error: "--alertmanager.url must be like http://localhost:9093, with an optional path. \
-                Credentials go in --http.config.file\n",
+        form: "--alertmanager.url must be like http://localhost:9093",
+        http_config: "--http.config.file",
     };
 }
 
 impl TypedValueParser for ServerUrl {
     type Value = Url;
 
+    /// Drops the query and the fragment of a browser's URL.
     fn parse_ref(
         &self,
         _command: &clap::Command,
         _flag: Option<&clap::Arg>,
         value: &std::ffi::OsStr,
     ) -> Result<Url, clap::Error> {
-        let url = parse_server_url(&value.to_string_lossy());
-        url.ok_or_else(|| clap::Error::raw(ErrorKind::ValueValidation, self.error))
+        let mut url =
+            parse_http_url(&value.to_string_lossy()).map_err(|cause| invalid(self.form, cause))?;
+        if (url.username(), url.password()) != ("", None) {
+            return Err(invalid(self.form, format!("credentials go in {}", self.http_config)));
+        }
+        url.set_query(None);
+        url.set_fragment(None);
+        Ok(url)
     }
 }
 
-/// Accepts an address without a scheme, and drops the query and the fragment of a browser's URL.
-fn parse_server_url(text: &str) -> Option<Url> {
-    let parse =
-        |text: &str| Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-    let host = text.split(['/', '?', '#']).next()?;
-    let is_host = !host.ends_with(':') && !host.chars().all(|it| it.is_ascii_digit());
-    let mut url = parse(text).or_else(|| parse(&format!("http://{text}")).filter(|_| is_host))?;
-    url.set_query(None);
-    url.set_fragment(None);
-    ((url.username(), url.password()) == ("", None)).then_some(url)
+fn invalid(form: &str, cause: impl Display) -> clap::Error {
+    clap::Error::raw(ErrorKind::ValueValidation, format!("{form}: {cause}\n"))
 }
 
 /// Parses `--heartbeat.url`. The usual error would repeat the secret.
@@ -80,9 +82,9 @@ impl TypedValueParser for HeartbeatUrl {
         _flag: Option<&clap::Arg>,
         value: &std::ffi::OsStr,
     ) -> Result<SecretUrl, clap::Error> {
-        let message = "--heartbeat.url must be an HTTP or HTTPS URL, without quotes around it\n";
-        SecretUrl::new(&value.to_string_lossy())
-            .map_err(|_invalid| clap::Error::raw(ErrorKind::ValueValidation, message))
+        let form = "--heartbeat.url must be an HTTP or HTTPS URL";
+        let url = parse_http_url(&value.to_string_lossy()).map_err(|cause| invalid(form, cause))?;
+        SecretUrl::new(url.as_str()).map_err(|_invalid| invalid(form, AddressError::Host))
     }
 }
 

@@ -3,10 +3,13 @@ use std::path::{Path, PathBuf};
 
 use url::Url;
 
+use super::address::{AddressError, parse_http_url, socket_of};
+
 /// The address of an HTTP server: a URL or a Unix socket.
 ///
 /// The forms are `http://host:port/prefix`, `https://…` and `unix:/run/tocsin/tocsin.sock`. A
 /// socket's path prefix follows a second colon: `unix:/run/tocsin/tocsin.sock:/prefix`.
+/// `http://` is optional, and so is `unix:` before an absolute path.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Endpoint {
     socket: Option<PathBuf>,
@@ -18,7 +21,7 @@ pub struct Endpoint {
 #[error("{text:?}: {reason}")]
 pub struct EndpointError {
     text: String,
-    reason: String,
+    reason: AddressError,
 }
 
 impl Endpoint {
@@ -26,30 +29,32 @@ impl Endpoint {
     ///
     /// # Errors
     ///
-    /// `text` is neither an HTTP(S) URL with a host nor `unix:` with a path.
+    /// `text` is neither an HTTP(S) URL with a host nor a socket's path.
     pub fn parse(text: &str) -> Result<Self, EndpointError> {
-        let bad =
-            |reason: &str| EndpointError { text: redact_login(text), reason: reason.to_owned() };
-        if let Some(path) = text.strip_prefix("unix:") {
-            let path = path.strip_prefix("//").unwrap_or(path);
-            let (path, prefix) = path.split_once(':').unwrap_or((path, ""));
-            if path.is_empty() {
-                return Err(bad(
-                    "the path of the socket is missing: write unix:/run/tocsin/tocsin.sock",
-                ));
-            }
-            let mut base =
-                Url::parse("http://localhost/").map_err(|error| bad(&error.to_string()))?;
-            // Always treat the prefix as a path, even if it looks like a URL.
-            base.set_path(prefix);
-            return Ok(Self { socket: Some(PathBuf::from(path)), base });
+        let bad = |reason| EndpointError { text: redact_login(text), reason };
+        let Some(socket) = socket_of(text) else {
+            return Ok(Self { socket: None, base: parse_http_url(text).map_err(bad)? });
+        };
+
+        let (path, prefix) = socket.split_once(':').unwrap_or((socket, ""));
+        if path.is_empty() {
+            return Err(bad(AddressError::SocketPath));
         }
-        let base = Url::parse(text).ok();
-        let base = base.filter(|base| matches!(base.scheme(), "http" | "https") && base.has_host());
-        let base = base.ok_or_else(|| {
-            bad("write http://host:port, https://host:port or unix:/path/of.sock")
-        })?;
-        Ok(Self { socket: None, base })
+        let mut base = parse_http_url("localhost").map_err(bad)?;
+        // Always treat the prefix as a path, even if it looks like a URL.
+        base.set_path(prefix);
+        Ok(Self { socket: Some(PathBuf::from(path)), base })
+    }
+
+    /// Adds a login, which a `Client` sends with basic authentication, also over a socket.
+    #[must_use]
+    pub fn with_login(mut self, user: &str, password: &str) -> Self {
+        // The setters leave a percent sign as it is, and the client decodes it.
+        let [user, password] = [user, password].map(|text| text.replace('%', "%25"));
+        // These calls fail only for URLs without a host.
+        let _ =
+            self.base.set_username(&user).and_then(|()| self.base.set_password(Some(&password)));
+        self
     }
 
     /// The socket path, if this is a Unix socket endpoint.
@@ -108,7 +113,9 @@ mod tests {
         assert_eq!(url("unix:/run/t.sock:http://am/"), "http://localhost/http://am/api/v2/alerts");
         let endpoint = Endpoint::parse("unix:///run/t.sock").unwrap();
         assert_eq!(endpoint.unix_socket(), Some(Path::new("/run/t.sock")));
-        for bad in ["unix:", "am:9093", "127.0.0.1:9093", "ftp://am", "http://"] {
+        assert_eq!(Endpoint::parse("/run/t.sock"), Ok(endpoint));
+        assert_eq!(url("am:9093"), "http://am:9093/api/v2/alerts");
+        for bad in ["unix:", "ftp://am", "http://"] {
             assert!(Endpoint::parse(bad).is_err(), "{bad}");
         }
     }

@@ -4,6 +4,7 @@
 //! Everything here is pure: no I/O, no clock and no waiting. Any module may depend on this one, and
 //! it depends on no other.
 
+mod address;
 mod alert;
 mod backlog;
 pub(crate) mod backoff;
@@ -51,6 +52,7 @@ mod time;
 mod time_interval;
 pub mod unicode;
 
+pub use self::address::{AddressError, complete_url, parse_http_url};
 pub use self::alert::{Alert, ENDED_AT, LAST_REPORTED_AT, Lateness, prefetch, summary};
 pub use self::backlog::{
     Contact, DueStates, Fetch, GateReason, Held, PendingAlerts, RESEND_TIME, Refill,

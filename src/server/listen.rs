@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::Context as _;
-
 use crate::config::{FileKind, text_file};
 use crate::daemon::{Options, SIDECAR_ADDRESS};
+use crate::model::complete_url;
 use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, systemd_listeners};
 
 /// Binds the sockets without accepting connections yet.
@@ -95,15 +94,15 @@ pub(super) fn own_names(external_url: &str) -> Vec<String> {
 /// host name and the listening port.
 pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String {
     if let Some(external) = &options.external_url {
-        if !parse_ignoring_host(external).is_ok_and(|url| matches!(url.scheme(), "http" | "https"))
-        {
+        let url = complete_url(external).unwrap_or_else(|err| {
             tracing::warn!(
                 url = external,
-                "--web.external-url must start with http:// or https://, or the links in \
-                 notifications do not work"
+                %err,
+                "--web.external-url is invalid, so the links in notifications do not work"
             );
-        }
-        return external.trim_end_matches('/').to_owned();
+            external.clone()
+        });
+        return url.trim_end_matches('/').to_owned();
     }
     let host = host_name();
     match listeners.iter().find_map(Listener::local_addr) {
@@ -114,23 +113,23 @@ pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String 
 
 /// `--web.route-prefix`, or else the path of `--web.external-url`, with a leading slash and no
 /// trailing one.
-pub(super) fn route_prefix(options: &Options) -> anyhow::Result<String> {
+pub(super) fn route_prefix(options: &Options) -> String {
     let prefix = match (&options.route_prefix, &options.external_url) {
         (Some(prefix), _) => prefix.clone(),
         (None, Some(external)) => {
-            let url = parse_ignoring_host(external)
-                .with_context(|| format!("--web.external-url {external:?}"))?;
-            url.path().to_owned()
+            // An invalid URL has no prefix, and `external_url` warns about it.
+            let url = complete_url(external).ok().and_then(|url| parse_ignoring_host(&url));
+            url.map(|url| url.path().to_owned()).unwrap_or_default()
         }
         (None, None) => String::new(),
     };
-    Ok(format!("/{}", prefix.trim_matches('/')))
+    format!("/{}", prefix.trim_matches('/'))
 }
 
-/// Parses a URL for its scheme and path. The `url` crate rejects hosts that Alertmanager accepts,
+/// Parses a URL for its path. The `url` crate rejects hosts that Alertmanager accepts,
 /// such as an empty one or a container ID of only digits.
-fn parse_ignoring_host(text: &str) -> Result<url::Url, url::ParseError> {
-    let Some((scheme, rest)) = text.split_once("://") else { return url::Url::parse(text) };
+fn parse_ignoring_host(text: &str) -> Option<url::Url> {
+    let (scheme, rest) = text.split_once("://")?;
     let path = rest.trim_start_matches(|letter| !matches!(letter, '/' | '?' | '#'));
-    url::Url::parse(&format!("{scheme}://host{path}"))
+    url::Url::parse(&format!("{scheme}://host{path}")).ok()
 }

@@ -196,7 +196,7 @@ fn api_config(
         timeout: options.request_timeout,
         confirm_margin: options.confirm.then_some(options.fallback_after),
         must_page: options.must_page.clone(),
-        route_prefix: route_prefix(options)?,
+        route_prefix: route_prefix(options),
         metrics: ApiMetrics::new(&registry)?,
         registry,
     })

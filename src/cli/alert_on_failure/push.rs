@@ -38,8 +38,9 @@ impl<'a> Outbox<'a> {
         let url = url.map(str::to_owned).or_else(|| settings.remove(amtool::ALERTMANAGER_URL));
         let url = url.unwrap_or_else(|| format!("http://{SIDECAR_ADDRESS}"));
 
-        let has_spool =
-            Endpoint::parse(&url).is_ok_and(|endpoint| spool::serves(&endpoint, SIDECAR_ADDRESS));
+        // A mistyped address must not lose the page, so the local tocsin takes the result.
+        let endpoint = Endpoint::parse(&url).ok();
+        let has_spool = endpoint.is_none_or(|it| spool::serves(&it, SIDECAR_ADDRESS));
         let spooled = has_spool.then(Spooled::default);
         if let Some(spooled) = &spooled {
             spooled.create(unfinished);

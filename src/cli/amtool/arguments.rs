@@ -13,11 +13,11 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::Command;
-use url::Url;
 
 use crate::config::yaml::{Decode as _, read};
 use crate::config::{ConfigError, text_file};
 use crate::daemon::SIDECAR_ADDRESS;
+use crate::model::Endpoint;
 
 /// A command with its subcommands.
 struct Node {
@@ -238,8 +238,11 @@ fn given_url<'a>(given: &[&'a str]) -> Option<&'a str> {
 }
 
 fn is_same_server(one: &str, other: &str) -> bool {
-    let origins = Url::parse(one).and_then(|one| Ok((one.origin(), Url::parse(other)?.origin())));
-    one == other || origins.is_ok_and(|(one, other)| one == other)
+    let server = |text| {
+        let endpoint = Endpoint::parse(text).ok()?;
+        Some((endpoint.unix_socket().map(Path::to_owned), endpoint.url("").origin()))
+    };
+    one == other || server(one).is_some_and(|one| Some(one) == server(other))
 }
 
 /// The flags that the environment sets. An empty variable counts as unset.

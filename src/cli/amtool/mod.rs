@@ -13,7 +13,6 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use clap::{Args, ValueEnum};
 use tokio::time::Instant;
-use url::Url;
 
 pub(super) use api_v2::{AlertQuery, ApiError, ApiV2};
 pub(super) use arguments::{
@@ -25,7 +24,9 @@ pub(super) use print::{Table, json_line};
 use super::connection::Connection;
 use crate::config::{Authentication, BasicAuth, HttpClientConfig, Position, Secret, Source};
 use crate::daemon::{COMMAND_USER_AGENT, matcher_mode};
-use crate::model::{ApiTime, Endpoint, MatcherMode, parse_flag_duration, printable};
+use crate::model::{
+    ApiTime, Endpoint, MatcherMode, parse_flag_duration, parse_http_url, printable,
+};
 use crate::net::{ClientOptions, HttpClient};
 use crate::template::{Time, Zone};
 
@@ -140,10 +141,10 @@ impl Amtool {
         if login.is_some() && file.is_some() {
             bail!("the URL has credentials, and http.config.file is set too; remove one of them");
         }
+        let endpoint = Endpoint::parse(&text).context("--alertmanager.url")?;
         if self.verbose {
             println!("using Alertmanager at {text}");
         }
-        let endpoint = Endpoint::parse(&text).context("--alertmanager.url")?;
         let http = http_client_as(user_agent, &endpoint, login, file)?;
         Ok(ApiV2::new(http, endpoint, Instant::now() + self.timeout))
     }
@@ -215,8 +216,7 @@ pub(super) fn http_client_as(
 
 /// Splits the credentials off a URL.
 pub(super) fn split_credentials(text: &str) -> (String, Option<BasicAuth>) {
-    let url = Url::parse(text).ok().filter(|_| !text.starts_with("unix:"));
-    let Some(mut url) = url else { return (text.to_owned(), None) };
+    let Ok(mut url) = parse_http_url(text) else { return (text.to_owned(), None) };
     let user = percent_decode(url.username());
     if user.is_empty() && url.password().is_none() {
         return (text.to_owned(), None);
@@ -261,6 +261,7 @@ mod tests {
         let login = login.unwrap();
         assert_eq!(login.username, Source::Inline("me".to_owned()));
         assert!(matches!(login.password, Source::Inline(secret) if secret.expose() == "p@ss"));
+        assert_eq!(split_credentials("me:pass@am:9093").0, "http://am:9093/");
         assert_eq!(split_credentials("http://am").0, "http://am");
         assert_eq!(split_credentials("unix:/x").0, "unix:/x");
     }

@@ -24,7 +24,9 @@ impl FromStr for ListenAddress {
 
     fn from_str(text: &str) -> Result<Self, NetError> {
         let bad = |reason| NetError::ListenAddress { address: text.to_owned(), reason };
-        if let Some(path) = text.strip_prefix("unix:") {
+        if let Some(path) =
+            text.strip_prefix("unix:").or_else(|| text.starts_with('/').then_some(text))
+        {
             // `unix:///run/x.sock` is the same path written as a URL.
             let path = path.strip_prefix("//").unwrap_or(path);
             if path.is_empty() {

@@ -3,6 +3,7 @@
 mod client_config;
 mod drop_in;
 mod hints;
+mod urls;
 
 use std::path::Path;
 use std::process::{Output, Stdio};

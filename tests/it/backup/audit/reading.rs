@@ -116,7 +116,7 @@ async fn each_server_gets_only_get_requests_with_its_own_credentials() {
     }
     let in_url =
         audit(&prometheus.address(), &["--alertmanager.url=http://a:hunter2@127.0.0.1:1"]).await;
-    in_url.assert(2, &["Credentials go in --http.config.file"]);
+    in_url.assert(2, &["credentials go in --http.config.file"]);
     assert!(!printed.text.contains("hunter2") && !in_url.text.contains("hunter2"));
 }
 

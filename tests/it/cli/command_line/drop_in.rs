@@ -36,13 +36,6 @@ async fn flag_values_that_alertmanager_accepts_are_accepted() {
 }
 
 #[tokio::test]
-async fn an_external_url_without_a_scheme_logs_a_warning() {
-    let builder = TocsinBuilder::new(CONFIG).flag("--web.external-url=alerts.example.org:9093");
-    let tocsin = builder.flag("--web.route-prefix=/").start().await;
-    tocsin.wait_for_log(&["WARN", "--web.external-url must start with http"]).await;
-}
-
-#[tokio::test]
 async fn the_root_and_repeated_slashes_redirect() {
     let tocsin = TocsinBuilder::new(CONFIG).route_prefix("/am").start().await;
     let client = plain_client().redirect(Policy::none()).build().expect("a client");

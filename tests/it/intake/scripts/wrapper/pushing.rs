@@ -8,8 +8,15 @@ use tokio::process::Command;
 use super::{ROUTING, wrapper};
 use crate::harness::{MockServer, Reply, Sink, TocsinBuilder, in_own_network, ok, shell};
 
+/// The result goes to the spool, so the test must not see the host's.
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_bad_url_does_not_stop_the_job() {
+    in_own_network(module_path!(), "a_bad_url_does_not_stop_the_job", run_with_a_bad_url()).await;
+}
+
+async fn run_with_a_bad_url() {
+    shell("mount -t tmpfs none /var/spool").await;
     let tocsin = TocsinBuilder::new(ROUTING).build();
     for code in [0, 3] {
         let job = format!("echo out; exit {code}");

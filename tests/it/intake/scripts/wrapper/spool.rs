@@ -268,6 +268,46 @@ async fn without_a_usable_spool_the_job_runs_and_its_push_is_retried() {
     .await;
 }
 
+/// Each scan opens the file of every running job, and one is due every second.
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_push_does_not_open_the_files_of_running_jobs() {
+    use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
+
+    with_spool(module_path!(), "a_push_does_not_open_the_files_of_running_jobs", async {
+        let tocsin = on_default_port(TocsinBuilder::new(ROUTING)).start().await;
+        let _running = start_job(&tocsin).await;
+        let events = inotify::init(CreateFlags::NONBLOCK).expect("inotify");
+        // The kernel would merge two events of the same kind.
+        let flags = WatchFlags::OPEN | WatchFlags::CLOSE_NOWRITE;
+        inotify::add_watch(&events, format!("{SPOOL}/{}", spooled()[0]), flags).expect("a watch");
+
+        let began = tokio::time::Instant::now();
+        run(&tocsin, "for i in $(seq 20); do $WRAP true; done").await;
+        let mut buffer = [std::mem::MaybeUninit::uninit(); 4096];
+        let mut reader = inotify::Reader::new(&events, &mut buffer);
+        let scans = std::iter::from_fn(|| reader.next().ok().map(drop)).count() / 2;
+        assert!(scans as u64 <= began.elapsed().as_secs() + 2, "{scans} scans");
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_result_for_an_invalid_url_reaches_the_local_tocsin() {
+    with_spool(module_path!(), "a_result_for_an_invalid_url_reaches_the_local_tocsin", async {
+        let tocsin = on_default_port(TocsinBuilder::new(ROUTING)).start().await;
+        let output = run(&tocsin, "TOCSIN_URL=htp://localhost:9095 $WRAP sh -c 'exit 3'").await;
+        let warning = String::from_utf8_lossy(&output.stderr);
+        assert!(warning.contains("scheme") && warning.contains("The result waits"), "{warning}");
+        assert_eq!(output.status.code(), Some(3));
+
+        wait_for_scan(&tocsin).await;
+        assert_eq!(tocsin.firing("alertname").await, ["Export"]);
+    })
+    .await;
+}
+
 const HUNG_SYNC: &str = "#include <unistd.h>\nint fsync(int file) { for (;;) pause(); }";
 
 #[tokio::test]
