@@ -2,17 +2,21 @@
 """A rule engine that pushes to tocsin's Unix socket: rule_engine.py SOCKET DIRECTORY...
 
 It fires DiskAlmostFull for each DIRECTORY whose file system has under 10% free.
-docs/notifier/README.md runs it as a service, and explains what it sends.
+If tocsin requires a login, set TOCSIN_USER and TOCSIN_PASSWORD_FILE.
+docs/setup.md runs it as a service, and docs/notifier/README.md explains what it sends.
 """
 
 import json
+import os
 import shutil
 import socket
 import sys
 import time
+from base64 import b64encode
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from http.client import HTTPConnection, HTTPException
+from pathlib import Path
 from urllib.parse import quote
 
 INTERVAL_SECONDS = 5
@@ -63,13 +67,22 @@ def encode(labels: dict[str, str], alert: Alert) -> dict[str, object]:
     }
 
 
+def login() -> dict[str, str]:
+    """Return its header. The file is read for each push, so the password can change."""
+    if not (file := os.environ.get("TOCSIN_PASSWORD_FILE")):
+        return {}
+    user = os.environ.get("TOCSIN_USER", "tocsin").encode()
+    encoded = b64encode(user + b":" + Path(file).read_bytes().strip())
+    return {"Authorization": f"Basic {encoded.decode()}"}
+
+
 def push(path: str, alerts: dict[Labels, Alert]) -> None:
     body = json.dumps([encode(dict(labels), it) for labels, it in alerts.items()])
     connection = HTTPConnection("localhost")
     with socket.socket(socket.AF_UNIX) as connection.sock:
         connection.sock.settimeout(10)
         connection.sock.connect(path)
-        headers = {"Content-Type": "application/json"}
+        headers = {"Content-Type": "application/json", **login()}
         connection.request("POST", "/api/v2/alerts", body, headers)
         response = connection.getresponse()
         if response.status != 200:

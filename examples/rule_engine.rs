@@ -25,6 +25,12 @@ struct Flags {
     /// The socket that tocsin listens on.
     #[arg(long, default_value = "/run/tocsin/tocsin.sock")]
     socket: PathBuf,
+    /// The user, if tocsin requires a login.
+    #[arg(long, default_value = "tocsin", requires = "password_file")]
+    user: String,
+    /// The file with that user's password.
+    #[arg(long)]
+    password_file: Option<PathBuf>,
     /// How often the rule is evaluated.
     #[arg(long, default_value = "1s", value_parser = parse_duration)]
     interval: Duration,
@@ -44,7 +50,13 @@ const RESOLVED_RETENTION: Duration = Duration::from_mins(15);
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let flags = Flags::parse();
-    let endpoint = Endpoint::parse(&format!("unix:{}", flags.socket.display()))?;
+    let mut endpoint = Endpoint::parse(&format!("unix:{}", flags.socket.display()))?;
+    if let Some(path) = &flags.password_file {
+        let password = std::fs::read_to_string(path)
+            .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+        endpoint = endpoint.with_login(&flags.user, password.trim());
+    }
+
     // Retries end before the next evaluation, which sends the alerts again.
     let options = PushOptions {
         resend_delay: flags.resend_delay,

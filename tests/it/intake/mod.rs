@@ -2,6 +2,7 @@
 
 mod abandoned;
 mod attacks;
+mod examples;
 mod half_close;
 mod heartbeats;
 mod jobs;
