@@ -68,13 +68,15 @@ impl AlertmanagerConfig {
         // tenant's file or with another entry, although this entry's text does not.
         let rules = &self.alert_relabel_configs;
         match tenant::header(&self.http_client) {
-            Some(HeaderValue::File(_)) => ConfigHash::of(&(self, rules.tenant())),
+            Some(HeaderValue::File(_) | HeaderValue::Loaded { .. }) => {
+                ConfigHash::of(&(self, rules.tenant()))
+            }
             None if rules.has_implicit() => ConfigHash::of(&(self, tenant::TENANT_LABEL)),
             _ => ConfigHash::of(self),
         }
     }
 
-    /// Reads the tenant's file again, if it has one.
+    /// Reads the tenant's file again, if it could not be read.
     #[must_use]
     pub fn has_readable_tenant(&self) -> bool {
         tenant::sent_by(&self.http_client).is_ok()
@@ -110,9 +112,11 @@ impl AlertingConfig {
             .filter_map(|entry| entry.fields(|fields| AlertmanagerConfig::decode(fields, names)));
         let mut config = Self { alert_relabel_configs, alertmanagers: entries.collect() };
 
-        let tenants = config.tenants().len();
+        let tenants = config.tenants();
+        let sole = tenants.first().filter(|_| tenants.len() == 1).map(|name| (*name).to_owned());
         for entry in &mut config.alertmanagers {
-            if entry.alert_relabel_configs.select_tenant(tenants, &entry.position).is_err() {
+            if entry.alert_relabel_configs.select_tenant(sole.as_deref(), &entry.position).is_err()
+            {
                 let message = format!("the {} of an entry is too long", tenant::TENANT_HEADER);
                 fields.error_at_keys(&["alertmanagers"], &message);
             }
@@ -158,7 +162,7 @@ impl AlertmanagerConfig {
             position: fields.position(),
             tenant_error: None,
         };
-        let tenant = tenant::sent_by(&config.http_client).unwrap_or_else(|error| {
+        let tenant = tenant::load(&mut config.http_client).unwrap_or_else(|error| {
             config.tenant_error = Some(error);
             Some(String::new())
         });

@@ -71,10 +71,10 @@ impl RelabelConfigs {
     /// rule could remove the tenant's label.
     pub(super) fn select_tenant(
         &mut self,
-        tenants: usize,
+        sole: Option<&str>,
         position: &Position,
     ) -> Result<(), RelabelError> {
-        for config in tenant::rules(self.tenant(), tenants)? {
+        for config in tenant::rules(self.tenant(), sole)? {
             self.rules.insert(self.implicit, config.compile(self.names)?);
             self.written.insert(self.implicit, config);
             self.positions.insert(self.implicit, position.clone());

@@ -111,6 +111,8 @@ fn directories(file: &Path) -> Vec<PathBuf> {
 /// file systems deliver no events.
 pub struct FileWatcher {
     files: Vec<PathBuf>,
+    /// How many of the `files` it was created with.
+    given: usize,
     /// Glob patterns for further files.
     patterns: Vec<PathBuf>,
     baseline: BTreeMap<PathBuf, FileState>,
@@ -144,6 +146,7 @@ impl FileWatcher {
             }
         }
         let mut watcher = Self {
+            given: files.len(),
             files,
             patterns: Vec::new(),
             baseline: BTreeMap::new(),
@@ -158,6 +161,18 @@ impl FileWatcher {
     /// Resets the baseline. Call this before reading the files for another reason.
     pub fn mark_read(&mut self) {
         self.baseline = self.states();
+    }
+
+    /// Also watches these files, in place of those of an earlier call. A new one's current contents
+    /// are its baseline.
+    pub fn set_referenced(&mut self, referenced: Vec<PathBuf>) {
+        let earlier = self.files.split_off(self.given);
+        for path in referenced.iter().filter(|path| !earlier.contains(path)) {
+            self.baseline.extend(FileState::of(path).map(|state| (path.clone(), state)));
+        }
+        self.files.extend(referenced);
+        self.baseline.retain(|path, _| self.files.contains(path) || !earlier.contains(path));
+        self.watch_directories();
     }
 
     /// Also watches the files that match `patterns`, in place of any earlier patterns. Their
@@ -237,7 +252,8 @@ impl FileWatcher {
 
 impl FileState {
     fn of(path: &Path) -> Option<Self> {
-        let modified = std::fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
+        // Opening a FIFO would block until something writes to it.
+        let modified = std::fs::metadata(path).ok().filter(|it| it.is_file())?.modified().ok();
         Some(Self { modified, content: md5::compute(text_file::read_bytes(path).ok()?) })
     }
 }

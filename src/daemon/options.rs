@@ -325,8 +325,10 @@ pub struct Options {
     #[arg(long = "alerts.dead-mans-switch", help_heading = ALERTS, value_name = "NAME",
         value_delimiter = ',', value_parser = parse_alert_name)]
     pub dead_mans_switches: Vec<String>,
-    /// Treat a push whose X-Scope-OrgID is FROM as the tenant TO's. Repeatable.
-    #[arg(long = "alerts.rename-tenant", help_heading = ALERTS, value_name = "FROM=TO")]
+    /// Treat a push whose X-Scope-OrgID is FROM as the tenant TO's. Repeatable, or separated by
+    /// commas.
+    #[arg(long = "alerts.rename-tenant", help_heading = ALERTS, value_name = "FROM=TO",
+        value_delimiter = ',')]
     pub tenant_renames: Vec<TenantRename>,
 
     /// Queue capacity per Alertmanager, in alerts. Alerts that overflow stay in the store and are

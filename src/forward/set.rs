@@ -95,9 +95,15 @@ impl AlertmanagerSet {
         }
     }
 
-    /// An unchanged entry outlives a reload, which may change the others.
-    pub(super) fn set_all_rules(&mut self, all_rules: Arc<[Vec<RelabelRule>]>) {
-        let (config, client) = (self.entry.config.clone(), Arc::clone(&self.entry.client));
+    /// An unchanged entry outlives a reload, which may change the others, and with them its own
+    /// implicit `rules`.
+    pub(super) fn set_rules(
+        &mut self,
+        rules: Vec<RelabelRule>,
+        all_rules: Arc<[Vec<RelabelRule>]>,
+    ) {
+        let config = SetConfig { alert_relabel_configs: rules, ..self.entry.config.clone() };
+        let client = Arc::clone(&self.entry.client);
         self.entry = Arc::new(Entry { config, client, all_rules });
     }
 

@@ -115,8 +115,8 @@ pub use self::quote::{
 };
 pub use self::regex::{Regex, RegexBudget, RegexError, Replacement};
 pub use self::relabel::{
-    NameValidation, RelabelAction, RelabelConfig, RelabelError, RelabelRule, Relabelled, relabel,
-    relabel_builder, relabel_for_entry,
+    NameValidation, RelabelAction, RelabelConfig, RelabelError, RelabelRule, Relabelled,
+    TENANT_LABEL, is_another_tenants, relabel, relabel_builder, relabel_for_entry,
 };
 pub use self::run::Run;
 pub use self::silence::{ACKNOWLEDGEMENT, Silence, SilenceState};

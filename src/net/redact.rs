@@ -62,7 +62,7 @@ impl Redactor {
         for value in config.http_headers.iter().flat_map(|header| &header.values) {
             match value {
                 HeaderValue::Plain(_) => {}
-                HeaderValue::Secret(secret) => self.add(secret),
+                HeaderValue::Secret(value) | HeaderValue::Loaded { value, .. } => self.add(value),
                 HeaderValue::File(path) => {
                     let text = credentials::read_file("header", path).await;
                     self.secrets.extend(text.map(|text| Secret::new(&text)));

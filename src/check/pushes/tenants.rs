@@ -1,7 +1,8 @@
-//! Decides which tenant a push belongs to, and reports the tenants that are rejected or merged.
+//! Decides which tenant a push belongs to, and reports the tenants that are unlisted or merged.
 //! `config::tenant` leads a tenant's alerts to its entries.
 //!
-//! A tenant that no entry sends is rejected, because its alerts would page another tenant.
+//! The alerts of a tenant that no entry sends never reach another tenant's entry. They are rejected
+//! if nothing else can receive them.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -33,11 +34,13 @@ pub(crate) enum Tenant {
     /// It may be the one whose file cannot be read. Rejecting its alerts could lose a page, and a
     /// 200 could be false. So they are stored, and the client is told to retry.
     Unverified(String),
+    /// No entry sends it. Its alerts go to the entries without a tenant, and to tocsin's receivers.
+    Unlisted(String),
 }
 
 impl Tenant {
     pub(crate) fn name(&self) -> &str {
-        let (Self::Sent(name) | Self::Unverified(name)) = self;
+        let (Self::Sent(name) | Self::Unverified(name) | Self::Unlisted(name)) = self;
         name
     }
 
@@ -75,12 +78,17 @@ impl Tenants {
         let name = TenantRename::apply(&self.renames, &name);
         self.record(name, clock::now());
 
-        let config = &daemon.prepared.borrow().config;
+        let prepared = daemon.prepared.borrow();
+        let config = &prepared.config;
+        let notifies = prepared.plan.is_some() && !prepared.is_shadow();
         match config.tenant_for(name) {
             Some(tenant) => Ok(Some(Tenant::Sent(tenant.to_owned()))),
             None if config.tenants().is_empty() => Ok(None),
             None if config.tenant_error().is_some() => {
                 Ok(Some(Tenant::Unverified(name.to_owned())))
+            }
+            None if notifies || config.has_entry_for_all_tenants() => {
+                Ok(Some(Tenant::Unlisted(name.to_owned())))
             }
             None => Err(UnknownTenant(truncate_for_display(name).into_owned())),
         }
@@ -108,6 +116,16 @@ impl Tenants {
             ));
         }
 
+        let mut targets = self.renames.iter().map(TenantRename::target);
+        if let Some(target) = targets.find(|name| config.tenant_for(name).is_none()) {
+            return Some(Finding::failed(
+                format!("no entry sends the tenant {target:?}, which --alerts.rename-tenant names"),
+                &format!(
+                    "Correct the flag, or add an entry with that {TENANT_HEADER} in http_headers."
+                ),
+            ));
+        }
+
         let mut unsent = self.last_pushes().clone();
         unsent.retain(|name, at| now.since(*at) < PERIOD && config.tenant_for(name).is_none());
         let names = list(unsent.keys().map(|name| format!("{name:?}")));
@@ -124,7 +142,7 @@ impl Tenants {
         }
         (!unsent.is_empty()).then(|| {
             Finding::failed(
-                format!("no entry sends the tenant {names}, whose pushes are rejected"),
+                format!("no entry sends the tenant {names}, which has pushed alerts"),
                 &format!(
                     "Give each tenant an entry with its {TENANT_HEADER} in http_headers. To send one \
                      under another name, pass --alerts.rename-tenant=FROM=TO."

@@ -25,6 +25,8 @@ pub enum HeaderValue {
     Secret(Secret),
     /// From `files`: read for each request and trimmed.
     File(PathBuf),
+    /// From `files`, but read once with the configuration.
+    Loaded { path: PathBuf, value: Secret },
 }
 
 /// Headers that the client or SigV4 sets itself.
@@ -72,7 +74,9 @@ impl<'a> Values<'a> {
             match value {
                 HeaderValue::Plain(text) => values.values.push(text),
                 HeaderValue::Secret(secret) => values.secrets.push(secret),
-                HeaderValue::File(file) => values.files.push(file),
+                HeaderValue::File(path) | HeaderValue::Loaded { path, .. } => {
+                    values.files.push(path)
+                }
             }
         }
         values

@@ -1,5 +1,5 @@
 //! The task that owns the coordinator. It reloads the configuration on SIGHUP, on `POST /-/reload`
-//! and when a configuration or template file changes.
+//! and when a configuration, a template or a tenant's file changes.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -113,13 +113,15 @@ async fn tenants_readable(config: Arc<Config>) {
     }
 }
 
-/// Watches the templates of a rejected configuration too: the fix may be in one of them.
+/// Watches the files that a rejected configuration names too: the fix may be in one of them.
 fn load(
     coordinator: &mut Coordinator,
     watcher: Option<&mut FileWatcher>,
 ) -> Result<(), ConfigError> {
     coordinator.reload_with(clock::now(), |config| {
-        if let Some(watcher) = watcher.filter(|_| config.alertmanager.is_some()) {
+        let Some(watcher) = watcher else { return };
+        watcher.set_referenced(config.tenant_files());
+        if config.alertmanager.is_some() {
             watcher
                 .set_patterns(&Vec::from_iter(config.roots().flat_map(|it| it.templates.clone())));
         }

@@ -7,7 +7,8 @@ use smol_str::SmolStr;
 
 use crate::config::AlertmanagerConfig;
 use crate::model::{
-    LabelSet, NameValidation, Regex, RelabelConfig, RelabelError, RelabelRule, relabel_for_entry,
+    LabelSet, NameValidation, Regex, RelabelConfig, RelabelError, RelabelRule, is_another_tenants,
+    relabel_for_entry,
 };
 
 /// An entry of `alertmanagers`, as the journal stores it.
@@ -145,6 +146,11 @@ impl AlertmanagerEntry {
 
     pub(crate) fn drops(&self, labels: &LabelSet) -> bool {
         self.has_rules() && self.relabel(labels).is_none()
+    }
+
+    /// Returns true if the alert has a tenant that no entry sends. No one has chosen to drop it.
+    pub(crate) fn is_unlisted_tenants(&self, labels: &LabelSet) -> bool {
+        self.all.iter().all(|rules| is_another_tenants(rules, labels))
     }
 
     /// Like [`Self::relabel`], but without the rules of an unproven entry, which forwarding ignores.

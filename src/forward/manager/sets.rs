@@ -84,8 +84,9 @@ impl Manager {
                 state.targets.entry(hash.to_string()).or_insert(known);
             }
 
+            let rules = config.alert_relabel_configs.clone();
             let mut set = old.remove(&hash).unwrap_or_else(|| AlertmanagerSet::new(config, client));
-            set.set_all_rules(Arc::clone(&all_rules));
+            set.set_rules(rules, Arc::clone(&all_rules));
             state.sets.insert(hash, set);
         }
 

@@ -11,5 +11,5 @@ mod rule;
 mod tests;
 
 pub use config::{NameValidation, RelabelAction, RelabelConfig, RelabelError};
-pub use entry::relabel_for_entry;
+pub use entry::{TENANT_LABEL, is_another_tenants, relabel_for_entry};
 pub use rule::{RelabelRule, Relabelled, relabel, relabel_builder};

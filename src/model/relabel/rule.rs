@@ -88,6 +88,13 @@ impl RelabelConfig {
 }
 
 impl RelabelRule {
+    /// Returns true if this is a `keep` rule for only this label, and drops this value.
+    pub(super) fn keeps_other_than(&self, name: &str, value: &str) -> bool {
+        self.action == RelabelAction::Keep
+            && self.source_labels == [name]
+            && !self.regex.is_match(value)
+    }
+
     /// Returns false if the rule drops the set.
     fn apply(&self, labels: &mut LabelSetBuilder) -> bool {
         let target = self.target_label.as_str();

@@ -84,7 +84,9 @@ pub(super) async fn header_values(
     for value in &header.values {
         let text = match value {
             config::HeaderValue::Plain(text) => Secret::new(text),
-            config::HeaderValue::Secret(secret) => secret.clone(),
+            config::HeaderValue::Secret(value) | config::HeaderValue::Loaded { value, .. } => {
+                value.clone()
+            }
             config::HeaderValue::File(path) => {
                 Secret::new(&read_file("http headers file", path).await?)
             }

@@ -6,8 +6,8 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    MockServer, Tocsin, TocsinBuilder, ago, binary, eventually, firing, ok, shell, wait_for_check,
-    wait_for_finding,
+    MockServer, Sink, Tocsin, TocsinBuilder, ago, binary, eventually, firing, ok, shell,
+    wait_for_check, wait_for_finding,
 };
 
 const NOT_CONFIGURED: &str = "the Alertmanager is not configured";
@@ -116,10 +116,12 @@ async fn a_tenants_alerts_go_only_to_its_own_entries() {
     wait_for_sent(&alertmanager, &[&without_tenant[..], &with_tenant].concat()).await;
     eventually("forwarding works", || async { is_forwarding(&tocsin).await.then_some(()) }).await;
 
-    let (status, cause) = try_push(&tocsin, "c", named("Third")).await;
-    assert!(status == 403 && cause.contains(r#"sends the tenant \"c\""#), "{status} {cause}");
+    push_as(&tocsin, "c", "Third").await;
+    push_as(&tocsin, "", "Last").await;
+    let later = [": Last", ": c Third", "a-b: Last", "a.b: Last"];
+    let all = BTreeSet::from_iter([&without_tenant[..], &with_tenant, &later].concat());
+    wait_for_sent(&alertmanager, &Vec::from_iter(all)).await;
     wait_for_check(&tocsin, 1, &["Forwarding fails: no entry sends the tenant \"c\","]).await;
-    assert_eq!(tocsin.json("/api/v2/alerts").await.as_array().map(Vec::len), Some(3));
 }
 
 #[tokio::test]
@@ -143,13 +145,12 @@ async fn the_only_tenant_gets_the_placeholders_and_no_other_name() {
     let alertmanager = start_alertmanager().await;
     let headers = ["X-Scope-OrgID: {values: [ops]}", ""];
     let tocsin = with_entries(&alertmanager, &headers).start().await;
-    let (status, cause) = try_push(&tocsin, "acme", named("Payments")).await;
-    assert!(status == 403 && cause.contains("--alerts.rename-tenant"), "{status} {cause}");
-
-    for (tenant, name) in [("ops", "Own"), ("anonymous", "Load"), ("fake", "Errors")] {
+    for (tenant, name) in
+        [("acme", "Own"), ("ops", "Own"), ("anonymous", "Load"), ("fake", "Errors")]
+    {
         push_as(&tocsin, tenant, name).await;
     }
-    let all = [": Errors", ": Load", ": Own", "ops: Errors", "ops: Load", "ops: Own"];
+    let all = [": Errors", ": Load", ": Own", ": acme Own", "ops: Errors", "ops: Load", "ops: Own"];
     wait_for_sent(&alertmanager, &all).await;
     wait_for_check(&tocsin, 1, &[r#"sends the tenant "acme","#, "--alerts.rename-tenant"]).await;
 }
@@ -159,7 +160,7 @@ async fn a_flag_renames_a_tenant_once() {
     let alertmanager = start_alertmanager().await;
     let headers = ["X-Scope-OrgID: {values: [a]}", "X-Scope-OrgID: {values: [b]}"];
     let tocsin = with_entries(&alertmanager, &headers)
-        .flag("--alerts.rename-tenant=old=a")
+        .flag("--alerts.rename-tenant=older=b,old=a")
         .flag("--alerts.rename-tenant=a=b")
         .start()
         .await;
@@ -167,7 +168,9 @@ async fn a_flag_renames_a_tenant_once() {
     push_as(&tocsin, "a", "Second").await;
     wait_for_sent(&alertmanager, &["a: First", "b: Second"]).await;
     eventually("forwarding works", || async { is_forwarding(&tocsin).await.then_some(()) }).await;
-    assert_eq!(try_push(&tocsin, "fake", named("Third")).await.0, 403);
+    let (status, cause) = try_push(&tocsin, "fake", named("Third")).await;
+    assert!(status == 403 && cause.contains(r#"sends the tenant \"fake\""#), "{status} {cause}");
+    assert_eq!(tocsin.firing("alertname").await, ["First", "Second"]);
 
     eventually("why the other entry lacks it", || async {
         let explained = tocsin.printed(&["explain", "First"]).await;
@@ -175,6 +178,48 @@ async fn a_flag_renames_a_tenant_once() {
         explained.contains("another tenant's").then_some(())
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_rename_to_an_unlisted_tenant_fails_the_check_before_any_push() {
+    let alertmanager = start_alertmanager().await;
+    let builder = with_entries(&alertmanager, &["X-Scope-OrgID: {values: [shop]}"]);
+    let tocsin = builder.flag("--alerts.rename-tenant=logs=shop,traces=shpo").start().await;
+    wait_for_check(&tocsin, 1, &[r#""shpo""#, "--alerts.rename-tenant"]).await;
+}
+
+#[tokio::test]
+async fn an_unlisted_tenants_alert_reaches_the_local_routes_or_the_backup() {
+    for flags in [
+        &["--delivery.local-routes=routes.yml"][..],
+        &["--config.file=routes.yml"],
+        &["--config.file=routes.yml", "--delivery.pagers=pagerduty"],
+    ] {
+        let (alertmanager, receiver) = (start_alertmanager().await, Sink::start().await);
+        let routes = format!(
+            "route: {{receiver: own, group_by: [alertname], group_wait: 0s, group_interval: 1s}}
+receivers: [{{name: own, webhook_configs: [{{url: 'http://{}/'}}]}}]",
+            receiver.address()
+        );
+        let builder = with_entries(&alertmanager, &["X-Scope-OrgID: {values: [a]}"]);
+        let builder = builder.file("routes.yml", routes).flag("--delivery.fallback-after=2s");
+        let tocsin = flags.iter().fold(builder, |it, flag| it.flag(*flag)).start().await;
+
+        // Every entry gets an alert with the second name that none would keep.
+        for name in ["Down", "RuleEngineSilent"] {
+            push_as(&tocsin, "b", name).await;
+        }
+        let is_down = |body: &Value| body["groupLabels"]["alertname"] == "Down";
+        receiver.wait_for_body(is_down).await;
+        wait_for_check(&tocsin, 1, &[r#"sends the tenant "b","#]).await;
+
+        let mut resolve = named("Down");
+        resolve["endsAt"] = ago(0).into();
+        assert_eq!(try_push(&tocsin, "b", resolve).await.0, 200);
+        receiver.wait_for_body(|body| is_down(body) && body["status"] == "resolved").await;
+        push_as(&tocsin, "a", "Last").await;
+        wait_for_sent(&alertmanager, &["a: Last"]).await;
+    }
 }
 
 #[tokio::test]
@@ -203,6 +248,30 @@ async fn a_reload_follows_a_tenants_file() {
 
     push_as(&tocsin, "c", "Down").await;
     wait_for_sent(&alertmanager, &["c: Down"]).await;
+}
+
+#[tokio::test]
+async fn a_tenants_name_changes_only_with_a_reload_which_its_file_triggers() {
+    let alertmanager = start_alertmanager().await;
+    let headers = ["X-Scope-OrgID: {files: [tenant]}", ""];
+    let tocsin = with_entries(&alertmanager, &headers).file("tenant", "b").start().await;
+    tocsin.set_file("tenant", "\n");
+    let (status, cause) = tocsin.reload().await;
+    assert!(status == 500 && cause.contains("it is empty"), "{status} {cause}");
+    push_as(&tocsin, "b", "First").await;
+    wait_for_sent(&alertmanager, &[": First", "b: First"]).await;
+
+    tocsin.set_file("tenant", "c");
+    tocsin.wait_for_metric("alertmanager_config_last_reload_successful", 1.0).await;
+    push_as(&tocsin, "b", "Second").await;
+    push_as(&tocsin, "c", "Third").await;
+    eventually("the new tenant's alert at both entries", || async {
+        let has = |alert: &&str| posts_of(&alertmanager, alert) > 0;
+        [": b Second", ": Third", "c: Third"].iter().all(has).then_some(())
+    })
+    .await;
+    let sent = sent(&alertmanager);
+    assert!(sent.iter().all(|it| !it.starts_with("c: ") || it == "c: Third"), "{sent:?}");
 }
 
 #[tokio::test]

@@ -50,7 +50,8 @@ impl BackupPolicy {
 
     /// Returns true if no Alertmanager is meant to receive the alert.
     pub(in crate::engine) fn is_dropped_everywhere(&self, labels: &LabelSet) -> bool {
-        !self.entries.is_empty() && self.entries.iter().all(|entry| entry.drops(labels))
+        self.entries.first().is_some_and(|entry| !entry.is_unlisted_tenants(labels))
+            && self.entries.iter().all(|entry| entry.drops(labels))
     }
 
     pub(super) fn is_dropped_by(&self, set: [u8; 16], labels: &LabelSet) -> bool {

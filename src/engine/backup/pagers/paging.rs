@@ -9,7 +9,7 @@
 //! |---|---|
 //! | Is a dead man's switch such as `Watchdog`, or another exempt alert | `No` |
 //! | Has a route to a pager at any entry of `alerting.alertmanagers` | `Routed` |
-//! | Is dropped by the relabeling of every entry | `No` |
+//! | Is dropped by the relabeling of every entry, unless no entry sends its tenant | `No` |
 //! | Must page, as by `--delivery.must-page`, and its routes and the pagers are known | `Misrouted` |
 //! | Has routes that tocsin does not know, or no integration is a pager | `InOutage` |
 //! | Is any other alert | `No` |
@@ -245,7 +245,8 @@ impl Paging {
         if receiving.iter().any(|(entry, received)| self.reaches_pager(entry, received)) {
             return Pages::Routed;
         }
-        if receiving.is_empty() && !self.entries.is_empty() {
+        let is_listed = |entry: &PagingEntry| !entry.rules.is_unlisted_tenants(labels);
+        if receiving.is_empty() && self.entries.first().is_some_and(is_listed) {
             return Pages::No(NoPage::Dropped);
         }
 

@@ -314,7 +314,7 @@ impl World {
     fn entries(&self) -> Vec<([u8; 16], Vec<RelabelConfig>)> {
         let sets = self.alertmanagers.iter().map(|it| it.destination.set).chain([self.entry]);
         let rules = |set| match self.tenant_of(set) {
-            Some(tenant) => (set, tenant_rules(Some(tenant), self.alertmanagers.len()).unwrap()),
+            Some(tenant) => (set, tenant_rules(Some(tenant), None).unwrap()),
             None => (set, self.entry_rules.get(&set).unwrap_or(&self.relabel).clone()),
         };
         BTreeSet::from_iter(sets).into_iter().map(rules).collect()
