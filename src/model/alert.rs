@@ -11,6 +11,9 @@ use super::{Fingerprint, LabelSet, LabelSetBuilder, Timestamp};
 pub const ENDED_AT: &str = "tocsin_ended_at";
 /// Likewise, for one that has only timed out: the time of its last push.
 pub const LAST_REPORTED_AT: &str = "tocsin_last_reported_at";
+/// It has no time, so that a text that a group's alerts share stays in `.CommonAnnotations`. With a
+/// colon, Alertmanager would parse the text as YAML for PagerDuty's details.
+const LATE_MARK: &str = "Delivered late.";
 
 /// What is known of the end of a firing that is delivered late.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,9 +26,13 @@ pub enum Lateness {
 /// string.
 #[must_use]
 pub fn summary(annotations: &LabelSet) -> &str {
-    let texts =
-        ["summary", "message", "description"].iter().filter_map(|name| annotations.get(name));
-    texts.into_iter().find(|text| !text.is_empty()).unwrap_or_default()
+    first_text(annotations, ["summary", "message", "description"]).map_or("", |(_, text)| text)
+}
+
+/// The first of these annotations that is not empty, with its name.
+fn first_text<'a>(annotations: &'a LabelSet, names: [&'a str; 3]) -> Option<(&'a str, &'a str)> {
+    let mut texts = names.into_iter().filter_map(|name| Some((name, annotations.get(name)?)));
+    texts.find(|(_, text)| !text.is_empty())
 }
 
 /// Prefetches the labels and annotations of `alerts` into the CPU cache. The cache misses overlap
@@ -59,26 +66,26 @@ pub struct Alert {
 }
 
 impl Alert {
-    /// Notes in the annotations that the alert is late. Most templates print only the description.
+    /// Notes in the annotations that the alert is late. The mark joins a text that exists, because a
+    /// new `description` would hide a template's fallback to `message` or `summary`.
     pub(crate) fn marked_late(self, lateness: Lateness) -> Self {
         // Another tocsin has marked it.
         if self.is_marked_late() {
             return self;
         }
 
-        let (name, words, at) = match lateness {
-            Lateness::Ended(at) => (ENDED_AT, "ended", at.to_rfc3339_millis()),
-            Lateness::LastReported(at) => {
-                (LAST_REPORTED_AT, "last reported", at.to_rfc3339_millis())
-            }
-        };
-        // With a colon, Alertmanager would parse the text as YAML for PagerDuty's details.
-        let text = self.annotations.get("description").unwrap_or_default();
-        let description = format!("Delivered late, {words} at {at}. {text}");
-
         let mut annotations = LabelSetBuilder::new(&self.annotations);
-        annotations.set(name, &at);
-        annotations.set("description", description.trim_end());
+        match lateness {
+            Lateness::Ended(at) => annotations.set(ENDED_AT, &at.to_rfc3339_millis()),
+            Lateness::LastReported(at) => {
+                annotations.set(LAST_REPORTED_AT, &at.to_rfc3339_millis());
+            }
+        }
+
+        match first_text(&self.annotations, ["description", "message", "summary"]) {
+            Some((name, text)) => annotations.set(name, &format!("{LATE_MARK} {text}")),
+            None => annotations.set("description", LATE_MARK),
+        }
         Self { annotations: annotations.build(), ..self }
     }
 

@@ -51,8 +51,9 @@ async fn it_pages_once_unless_it_was_silenced_or_withdrawn() {
 
     alertmanager.start_again().await;
     wait_for_pages(&sink, "/pager", &["+Down", "-Down"]).await;
-    let description = sink.bodies()[0]["alerts"][0]["annotations"]["description"].to_string();
-    assert!(description.starts_with("\"Delivered late, ended at 20"), "{description}");
+    let annotations = &sink.bodies()[0]["alerts"][0]["annotations"];
+    assert_eq!(annotations["description"], "Delivered late. It is down.");
+    assert!(annotations["tocsin_ended_at"].is_string(), "{annotations}");
 
     eventually("the outcomes", || async {
         let late = tocsin.metric("tocsin_changes_total", &["reason=\"late\""]).await;
@@ -61,4 +62,65 @@ async fn it_pages_once_unless_it_was_silenced_or_withdrawn() {
     })
     .await;
     assert_eq!(notified(&sink, "/pager"), ["+Down", "-Down"]);
+}
+
+/// Pushes a group of two alerts that have only this annotation. They end at different times.
+async fn push_group(tocsin: &Tocsin, name: &str, annotation: &str, period: (&str, i64)) {
+    let alerts = [0, 1].map(|host| {
+        json!({
+            "labels": { "alertname": name, "has": annotation, "host": host.to_string() },
+            "annotations": { annotation: "It is full." },
+            "startsAt": period.0, "endsAt": ago(host - period.1),
+            "generatorURL": "http://prometheus/graph?g0.expr=up",
+        })
+    });
+    assert_eq!(tocsin.push(&json!(alerts)).await, Ok(200));
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_late_group_has_the_text_of_the_group_on_time() {
+    const ANNOTATIONS: [&str; 3] = ["description", "message", "summary"];
+    let text = "{{ with .CommonAnnotations }}{{ or .description .message .summary }}{{ end }}\
+                {{ range .Alerts }}|{{ with .Annotations }}{{ or .description .message .summary }}{{ end }}{{ end }}";
+    let sink = Sink::start().await;
+    let config = json!({
+        "route": { "receiver": "chat", "group_by": ["alertname", "has"], "group_wait": "1s", "group_interval": "2s" },
+        "receivers": [{ "name": "chat", "slack_configs": [{
+            "api_url": format!("http://{}/slack-webhook", sink.address()), "text": text,
+            "title": "{{ .GroupLabels.alertname }} {{ .GroupLabels.has }} {{ len .Alerts.Firing }}",
+        }] }],
+    });
+    let message = async |name: &str, annotation: &str| {
+        let title = format!("{name} {annotation} 2");
+        eventually(&title, || async {
+            let all = sink.bodies().into_iter().map(|body| body["attachments"][0].clone());
+            all.filter(|it| it["title"] == *title)
+                .find_map(|it| it["text"].as_str().map(String::from))
+        })
+        .await
+    };
+
+    let mut alertmanager = Alertmanager::start(Release::Newest, &config.to_string()).await;
+    let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address()]).start().await;
+    for annotation in ANNOTATIONS {
+        push_group(&tocsin, "OnTime", annotation, (&ago(0), 240)).await;
+    }
+    for annotation in ANNOTATIONS {
+        assert_eq!(message("OnTime", annotation).await, ["It is full."; 3].join("|"));
+    }
+
+    alertmanager.stop().await;
+    let starts_at = ago(0);
+    for (ends_in, pause) in [(240, GROUP_WAIT * 4), (0, Duration::ZERO)] {
+        for annotation in ANNOTATIONS {
+            push_group(&tocsin, "Late", annotation, (&starts_at, ends_in)).await;
+        }
+        tokio::time::sleep(pause).await;
+    }
+
+    alertmanager.start_again().await;
+    for annotation in ANNOTATIONS {
+        assert_eq!(message("Late", annotation).await, ["Delivered late. It is full."; 3].join("|"));
+    }
 }

@@ -40,9 +40,8 @@ fn a_late_page_has_the_firings_text_and_its_real_end() {
     assert_eq!(after_return(&mut world), PAGED_AND_RESOLVED);
 
     let annotations = &world.alertmanagers[0].sim.sent[0].notification.alerts[0].annotations;
-    let description = format!("Delivered late, ended at {ended_at}. The export has failed.");
     assert_eq!(annotations.get(ENDED_AT), Some(&*ended_at));
-    assert_eq!(annotations.get("description"), Some(&*description));
+    assert_eq!(annotations.get("description"), Some("Delivered late. The export has failed."));
     assert_eq!(world.sidecar.engine.ledger().balance().count(ChangeOutcome::DeliveredLate), 1);
 }
 
@@ -56,7 +55,7 @@ fn a_late_page_without_a_description_gets_one() {
     after_return(&mut world);
 
     let annotations = &world.alertmanagers[0].sim.sent[0].notification.alerts[0].annotations;
-    assert!(annotations.get("description").unwrap().starts_with("Delivered late, ended at "));
+    assert_eq!(annotations.get("description"), Some("Delivered late."));
 }
 
 #[test]
