@@ -119,7 +119,8 @@ impl AuditReport {
 /// Counts the paging rules whose alerts a restart of Prometheus would resolve.
 fn restart_tip(setup: &AuditedSetup, paging: &Paging) -> Option<String> {
     let mut holds = Vec::new();
-    for rule in setup.rules.iter().filter(|rule| rule.times_out_in_a_restart(&setup.server)) {
+    let version = setup.metrics.as_ref().ok().and_then(|metrics| metrics.version);
+    for rule in setup.rules.iter().filter(|it| it.times_out_in_a_restart(&setup.server, version)) {
         if rule.labels.as_ref().is_some_and(|labels| paging.of(&labels.known).may_page()) {
             holds.push(rule.hold);
         }

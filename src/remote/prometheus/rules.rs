@@ -91,11 +91,15 @@ impl Rule {
             && server.resend_delay <= period
     }
 
-    /// Returns true if its alerts can time out in a restart of Prometheus, which waits for a `for`
-    /// below the grace period again. An alert is valid for four resends, of which one has passed.
-    pub(crate) fn times_out_in_a_restart(&self, server: &Server) -> bool {
+    /// Returns true if its alerts can time out in a restart of Prometheus, which before 3.16 waits for a
+    /// `for` below the grace period again. An alert is valid for four resends, of which one has passed.
+    pub(crate) fn times_out_in_a_restart(
+        &self,
+        server: &Server,
+        version: Option<(u32, u32)>,
+    ) -> bool {
         let remaining = self.interval.max(server.resend_delay).saturating_mul(3);
-        self.hold < server.for_grace_period && self.hold >= remaining
+        version < Some((3, 16)) && self.hold < server.for_grace_period && self.hold >= remaining
     }
 
     /// The `alertname` that Prometheus sends, if that is known.

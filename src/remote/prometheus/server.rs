@@ -53,12 +53,21 @@ fn sender_suffix(external_url: &str, listen_addresses: &str, host: Option<&str>)
     }
 }
 
-/// The only name that Prometheus can have with this suffix. `None` if its host is unknown.
-pub(crate) fn sender_with_suffix(suffix: &str) -> Option<Box<str>> {
+/// The only name that Prometheus can have with this suffix. `None` if its host is unknown. `url` is
+/// where tocsin reads it.
+pub(crate) fn sender_with_suffix(
+    suffix: &str,
+    url: &str,
+    version: Option<(u32, u32)>,
+) -> Option<Box<str>> {
     if suffix.is_empty() || suffix.starts_with(':') {
         return None;
     }
-    let scheme = if suffix.starts_with("//") { "http:" } else { "" };
+
+    // Before 3.16, it links to `http://` even if it serves TLS.
+    let own_scheme =
+        if url.starts_with("https:") && version >= Some((3, 16)) { "https:" } else { "http:" };
+    let scheme = if suffix.starts_with("//") { own_scheme } else { "" };
     Some(format!("{scheme}{suffix}").into())
 }
 
@@ -87,7 +96,22 @@ mod tests {
             (":9090", None),
             ("", None),
         ] {
-            assert_eq!(sender_with_suffix(suffix).as_deref(), expected);
+            assert_eq!(sender_with_suffix(suffix, "http://a", None).as_deref(), expected);
+        }
+    }
+
+    #[test]
+    fn a_prometheus_with_tls_links_to_https_from_3_16() {
+        for (suffix, url, minor, expected) in [
+            ("//a:9090", "https://b", 15, "http://a:9090"),
+            ("//a:9090", "https://b", 16, "https://a:9090"),
+            ("//a:9090", "http://b", 16, "http://a:9090"),
+            ("http://external", "https://b", 16, "http://external"),
+        ] {
+            assert_eq!(
+                sender_with_suffix(suffix, url, Some((3, minor))).as_deref(),
+                Some(expected)
+            );
         }
     }
 }

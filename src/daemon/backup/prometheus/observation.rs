@@ -207,7 +207,9 @@ impl Observation {
     pub(super) fn expected_sender(&self) -> Option<Box<str>> {
         match self.sender() {
             Some(sender) => Some(sender.into()),
-            None => sender_with_suffix(self.state.origin_suffix.as_deref()?),
+            None => {
+                sender_with_suffix(self.state.origin_suffix.as_deref()?, &self.url, self.version)
+            }
         }
     }
 

@@ -140,6 +140,9 @@ async fn a_tip_counts_the_paging_rules_that_a_restart_can_resolve() {
     setup.flags = flags("10m");
     let lines = ["✓ No problems", "alerts of 1 paging rule,", "--rules.alert.for-grace-period=1m."];
     setup.audit(&[]).await.assert(0, &lines);
+    let engine_metrics = "prometheus_build_info{version=\"3.16.0\"} 1\n";
+    let restoring = Setup { engine_metrics, ..setup.clone() };
+    assert!(restoring.audit(&["--json"]).await.json()["tip"].is_null());
     setup.flags = flags("1m");
     assert!(setup.audit(&["--json"]).await.json()["tip"].is_null());
 }
