@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{
-    alertmanager_yml, fires, let_groups_flush, notifying, push, resolved, sync_outcomes,
+    alertmanager_yml, let_groups_flush, notifying, push, resolved, sync_outcomes,
     wait_for_notifications, wait_until_accepting,
 };
 use crate::harness::{Received, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr};
@@ -24,6 +24,13 @@ impl Stop {
             Self::Killed => tocsin.kill().await,
         }
     }
+}
+
+/// The link makes it a rule's alert. A restart does not prolong an event.
+fn fires(job: &str, name: &str, seconds: f64) -> Value {
+    let mut alert = super::fires(job, name, seconds);
+    alert["generatorURL"] = json!("http://prometheus-0:9090/graph?g0.expr=up");
+    alert
 }
 
 /// An alert without `endsAt`. It lasts however long its notification takes, and unlike an explicit
@@ -249,11 +256,7 @@ async fn long_a_resumed_peer_syncs_before_it_notifies() {
 async fn a_rule_engine_that_falls_silent_is_reported() {
     let hook = Sink::start().await;
     let tocsin = notifying(&alertmanager_yml(&hook)).start().await;
-    let of_prometheus = |mut alert: Value| {
-        alert["generatorURL"] = json!("http://prometheus-0:9090/graph?g0.expr=up");
-        alert
-    };
-    let alerts = [fires("shop", "Down", 1.0), fires("shop", "Slow", 1.0)].map(of_prometheus);
+    let alerts = [fires("shop", "Down", 1.0), fires("shop", "Slow", 1.0)];
     // Only a sender that has resent an alert is expected to keep resending.
     push(&tocsin, &alerts).await;
     push(&tocsin, &alerts).await;
@@ -282,7 +285,7 @@ async fn a_rule_engine_that_falls_silent_is_reported() {
         .await;
     };
     silent_alerts(Some(2.0)).await;
-    push(&tocsin, &[of_prometheus(fires("shop", "Down", 3600.0))]).await;
+    push(&tocsin, &[fires("shop", "Down", 3600.0)]).await;
     eventually("RuleEngineSilent resolves", || reported("resolved")).await;
     silent_alerts(None).await;
 }
