@@ -255,6 +255,7 @@ impl Engine {
 impl Engine {
     /// A snapshot has been restored. Derives the state that it leaves out.
     pub(in crate::engine) fn backup_on_restore(&mut self) {
+        self.delivery.mark_events(&self.alerts);
         self.compile_copied_rules();
         self.restore_backup_only();
     }

@@ -83,7 +83,7 @@ impl FlushAlert {
         grace: RestartGrace,
         at: Timestamp,
     ) -> Self {
-        let resolved = !grace.is_firing(&member.alert, at);
+        let resolved = !grace.is_firing(&*member, at);
         let restored = !member.orphaned && grace.is_restored(&member.alert, at);
         let none = IntegrationSet::EMPTY;
         let (firing_for, resolved_for) = match (member.orphaned, restored, resolved) {

@@ -124,7 +124,7 @@ impl AggregationGroup {
             !member.orphaned
                 && !(all - member.told()).is_empty()
                 && !grace.is_restored(&member.alert, now)
-                && grace.is_firing(&member.alert, now)
+                && grace.is_firing(member, now)
         };
         self.has_flushed && self.members.iter().any(is_unknown)
     }

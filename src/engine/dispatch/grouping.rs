@@ -74,6 +74,11 @@ impl LocalDelivery {
         // This compares the new state with the one that `insert` replaces.
         let needs_check = needs_escalation_check(group, id, alert, now);
         let previous = group.insert(id, alert, change, &mut self.balance);
+        if previous.is_none()
+            && let Some(member) = group.member_mut(id)
+        {
+            member.extension = self.extensions.of(id);
+        }
 
         if is_routed && (previous.is_none() || change == Some(Change::Firing)) {
             self.firings.begin(group, id, previous.as_deref(), change, self.grace, now);
@@ -153,7 +158,7 @@ impl LocalDelivery {
         // A resent resolve goes only to groups that know the alert, not to those that it has been
         // routed to since.
         if change.is_none()
-            && !self.grace.is_firing(alert, now)
+            && !self.is_firing(id, alert, now)
             && found.is_some_and(|slot| !self.knows_alert(slot, id, alert))
         {
             return None;

@@ -25,7 +25,7 @@ use crate::engine::routing::definition::Options;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::receiver::PlannedReceiver;
 use crate::engine::store::direct_path::DirectPath;
-use crate::engine::store::restart_grace::RestartGrace;
+use crate::engine::store::restart_grace::{Extensions, RestartGrace};
 #[cfg(test)]
 use crate::model::LabelSet;
 use crate::model::{AlertId, Balance, Fingerprint, IntegrationId, Timestamp};
@@ -52,6 +52,7 @@ pub struct LocalDelivery {
     pub(in crate::engine) counts: PipelineCounts,
     pub(in crate::engine) outbox: Outbox,
     pub(in crate::engine) grace: RestartGrace,
+    pub(in crate::engine) extensions: Extensions,
     /// After a startup without restored alerts, inhibitors may be missing until this time.
     pub(in crate::engine) filled_at: Timestamp,
     /// When expired silences and log entries are next removed.
@@ -147,7 +148,7 @@ impl LocalDelivery {
     pub fn alert_states(&self, now: Timestamp) -> BTreeMap<AlertState, usize> {
         let mut states: HashMap<AlertId, AlertState> = HashMap::new();
         for member in self.dispatcher.groups.iter().flatten().flat_map(|group| &group.members) {
-            if self.grace.is_firing(&member.alert, now) {
+            if self.grace.is_firing(member, now) {
                 let state = states.entry(member.id).or_default();
                 *state = (*state).max(member.state);
             }

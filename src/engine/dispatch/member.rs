@@ -8,7 +8,8 @@ use super::firing::group_firing::GroupFiring;
 use super::marker::AlertState;
 use super::nflog::alert_hash;
 use crate::engine::routing::integration_set::IntegrationSet;
-use crate::model::{Alert, AlertId, Balance, Change, ChangeOutcome};
+use crate::engine::store::restart_grace::{Extension, Pushed};
+use crate::model::{Alert, AlertId, Balance, Change, ChangeOutcome, Timestamp};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct GroupMember {
@@ -28,11 +29,21 @@ pub(crate) struct GroupMember {
     /// Whether a reload has routed the alert away from this group.
     pub(crate) orphaned: bool,
     /// Only known, and only needed, while the alert is restored.
-    pub(crate) is_event: bool,
+    pub(crate) extension: Extension,
     pub(crate) state: AlertState,
     /// The `MutedBy::key` of the last flush, so that only changes are reported. 0 if it was not
     /// muted.
     pub(crate) muted_by: u32,
+}
+
+impl Pushed for GroupMember {
+    fn times(&self) -> (Timestamp, Timestamp) {
+        (self.alert.updated_at, self.alert.ends_at)
+    }
+
+    fn extension(&self) -> Extension {
+        self.extension
+    }
 }
 
 impl GroupMember {
@@ -46,15 +57,20 @@ impl GroupMember {
             unconfirmed: IntegrationSet::EMPTY,
             firing: GroupFiring::default(),
             orphaned: false,
-            is_event: false,
+            extension: Extension::GracePeriod,
             state: AlertState::Unprocessed,
             muted_by: 0,
         }
     }
 
-    /// Returns true if the sender has resolved a restored event. No resend would confirm that.
+    /// Returns true for a restored event. No resend would confirm its end.
+    pub(super) fn is_event(&self) -> bool {
+        self.extension != Extension::GracePeriod
+    }
+
+    /// Returns true if its sender has resolved it.
     pub(super) fn is_resolved_event(&self) -> bool {
-        self.is_event && self.alert.is_resolved_at(self.alert.updated_at)
+        self.is_event() && self.alert.is_resolved_at(self.alert.updated_at)
     }
 
     /// The integrations that must be told about a change. An orphan is only ever sent as resolved.

@@ -25,7 +25,7 @@ impl AggregationGroup {
     /// When all orphans will have been resolved for a `group_interval`. `None` without orphans.
     fn orphans_due(&self, grace: RestartGrace) -> Option<Timestamp> {
         let orphans = self.members.iter().filter(|member| member.orphaned);
-        let last = orphans.map(|member| grace.end_of(&member.alert)).max()?;
+        let last = orphans.map(|member| grace.end_of(member)).max()?;
         Some(last + self.options.group_interval)
     }
 

@@ -284,7 +284,7 @@ impl LocalDelivery {
         }
 
         for (id, alert) in &alerts {
-            let unchanged = matched.get(id).filter(|_| self.grace.is_firing(alert, now));
+            let unchanged = matched.get(id).filter(|_| self.is_firing(*id, alert, now));
             let mut routes = unchanged.cloned().unwrap_or_default();
             routes.retain(|route| plan.routes.of(root).contains(route));
             if routes.is_empty() {
@@ -297,7 +297,7 @@ impl LocalDelivery {
                 let is_member = found
                     .and_then(|slot| self.dispatcher.group(slot))
                     .is_some_and(|group| group.member(*id).is_some());
-                if !is_member && !known.contains(id) && self.grace.is_firing(alert, now) {
+                if !is_member && !known.contains(id) && self.is_firing(*id, alert, now) {
                     let slot = self.group_alert(plan, route_index, now, *id, alert, None);
                     let member =
                         slot.and_then(|slot| self.dispatcher.group_mut(slot)?.member_mut(*id));

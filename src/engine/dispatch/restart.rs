@@ -5,6 +5,7 @@
 //! resolve alerts that still fire. So a group with nothing pending waits for its next push, or for
 //! the end of the grace period (`store::restart_grace`).
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::flush::RunState;
@@ -14,8 +15,9 @@ use super::nflog::Nflog;
 use super::pipeline::driver::FlushInput;
 use super::receipts::Receipts;
 use crate::engine::cluster::Cluster;
-use crate::engine::store::alerts::{Alerts, StoredAlert};
-use crate::model::Timestamp;
+use crate::engine::store::alerts::Alerts;
+use crate::engine::store::restart_grace::Extensions;
+use crate::model::{Alert, AlertId, Timestamp};
 
 /// How long rule engines take to resend every firing alert.
 const RESEND_INTERVAL: Duration = Duration::from_mins(1);
@@ -36,7 +38,7 @@ impl LocalDelivery {
         self.begin_grace(stopped_at, now);
 
         let mut members = self.dispatcher.groups.iter().flatten().flat_map(|group| &group.members);
-        if !members.any(|member| self.grace.is_firing(&member.alert, now)) {
+        if !members.any(|member| self.grace.is_firing(member, now)) {
             self.filled_at = now + RESEND_INTERVAL;
         }
 
@@ -56,11 +58,18 @@ impl LocalDelivery {
         self.maintenance_at = self.maintenance_at.map(|at| at.max(now));
     }
 
-    /// Tells the groups which of the alerts that are about to count as restored are events.
+    /// Tells the groups and the inhibitor which of the alerts that count as restored are events.
     pub(in crate::engine) fn mark_events(&mut self, alerts: &Alerts) {
+        self.extensions = Extensions::new(alerts);
+        self.inhibitor.extensions = self.extensions.clone();
         for member in self.dispatcher.groups.iter_mut().flatten().flat_map(|it| &mut it.members) {
-            member.is_event = alerts.get_by_id(member.id).is_some_and(StoredAlert::is_event);
+            member.extension = self.extensions.of(member.id);
         }
+    }
+
+    /// Returns true if this state of a stored alert is firing.
+    pub(super) fn is_firing(&self, id: AlertId, alert: &Arc<Alert>, now: Timestamp) -> bool {
+        self.grace.is_firing(&(alert, self.extensions.of(id)), now)
     }
 
     /// Handles a clock gap like a startup, except that requests in flight continue, because their
@@ -119,8 +128,9 @@ impl LocalDelivery {
     /// Reschedules a group whose tick passed during downtime.
     ///
     /// If it has anything pending, it flushes just after `now`, so that a plan applied at `now`
-    /// takes effect first. Otherwise it waits for a push or the end of the grace period. An
-    /// acknowledgement may end before that, so with `has_acknowledgements` it waits one interval.
+    /// takes effect first. Otherwise it waits for a push, the end of an event or the end of the
+    /// grace period. An acknowledgement may end before that, so with `has_acknowledgements` it waits
+    /// one interval.
     fn resume(&mut self, slot: GroupSlot, has_acknowledgements: bool, now: Timestamp) {
         let Some(group) = self.dispatcher.group_mut(slot) else { return };
         if group.next_flush.is_none_or(|at| at > now) {
@@ -132,6 +142,10 @@ impl LocalDelivery {
             (true, true) => self.grace.ends_at().min(now + group.options.group_interval),
             (true, false) => self.grace.ends_at(),
         };
+
+        let events = group.members.iter().filter(|member| member.is_event());
+        let ends = events.map(|member| self.grace.end_of(member));
+        let at = ends.fold(at, Timestamp::min).max(now + Duration::from_nanos(1));
         self.dispatcher.schedule(slot, Some(at));
     }
 

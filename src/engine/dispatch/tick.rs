@@ -98,7 +98,7 @@ impl LocalDelivery {
         // resolve.
         if resolves_when_muted || is_for_backup || flags.resolve_when_muted {
             for alert in alerts.iter_mut().filter(|alert| alert.resolved) {
-                let is_final = |it: &&GroupMember| !alert.restored || it.is_resolved_event();
+                let is_final = |it: &&GroupMember| !alert.restored || it.is_event();
                 let member = group.member(alert.id).filter(is_final);
                 alert.unmutable |= member.is_some_and(GroupMember::is_known);
             }

@@ -13,7 +13,7 @@ use crate::engine::routing::plan::Plan;
 use crate::engine::routing::root::Root;
 use crate::engine::routing::route::matches_all;
 use crate::engine::store::alerts::Alerts;
-use crate::engine::store::restart_grace::RestartGrace;
+use crate::engine::store::restart_grace::{Extension, Extensions, RestartGrace};
 use crate::model::{Alert, AlertId, Fingerprint, HashedMap, LabelSet, PagesMissed, Timestamp};
 
 /// Alertmanager lists one inhibitor per alert. Listing all would make a response quadratic in the
@@ -26,8 +26,9 @@ pub struct Inhibitor {
     rules: Vec<Arc<Sources>>,
     source_index: Arc<MatcherIndex>,
     target_index: Arc<MatcherIndex>,
-    /// Determines how long a restored source keeps inhibiting.
+    /// These two determine how long a restored source keeps inhibiting.
     grace: RestartGrace,
+    pub(in crate::engine) extensions: Extensions,
 }
 
 /// The sources of one rule.
@@ -44,13 +45,22 @@ struct Sources {
 type Class = (u64, bool);
 
 impl Sources {
-    fn set(&mut self, class: Class, id: AlertId, alert: Option<&Arc<Alert>>, grace: RestartGrace) {
+    fn set(
+        &mut self,
+        class: Class,
+        id: AlertId,
+        source: Option<(&Arc<Alert>, Extension)>,
+        grace: RestartGrace,
+    ) {
         if let Some(end) = self.ends.remove(&id.0) {
             self.by_end.remove(&(class, Reverse(end), id));
         }
-        if let Some(alert) = alert {
-            let end =
-                if alert.ends_at.is_zero() { Timestamp::MAX } else { grace.inhibits_until(alert) };
+        if let Some(source @ (alert, _)) = source {
+            let end = if alert.ends_at.is_zero() {
+                Timestamp::MAX
+            } else {
+                grace.inhibits_until(&source)
+            };
             self.ends.insert(id.0, end);
             self.by_end.insert((class, Reverse(end), id), Arc::clone(alert));
         }
@@ -84,6 +94,7 @@ impl Inhibitor {
             source_index: Arc::new(source_index),
             target_index: Arc::new(target_index),
             grace,
+            extensions: Extensions::default(),
         }
     }
 
@@ -93,7 +104,7 @@ impl Inhibitor {
         grace: RestartGrace,
         alerts: &Alerts,
     ) -> Self {
-        let mut inhibitor = Self::new(plan, grace);
+        let mut inhibitor = Self { extensions: Extensions::new(alerts), ..Self::new(plan, grace) };
         for &root in plan.roots() {
             let (_, to) = root.audiences();
             alerts.iter().for_each(|it| inhibitor.update_in(plan, root, it.id, &it.state(to)));
@@ -135,7 +146,8 @@ impl Inhibitor {
                 && PagesMissed::of(labels).is_none()
             {
                 let class = (rule.equal_hash(labels), matches_all(&rule.target_matchers, labels));
-                Arc::make_mut(sources).set(class, id, alert, self.grace);
+                let source = alert.map(|alert| (alert, self.extensions.of(id)));
+                Arc::make_mut(sources).set(class, id, source, self.grace);
             }
         }
     }
@@ -153,7 +165,7 @@ impl Inhibitor {
         self.grace = grace;
         for sources in self.rules.iter_mut().map(Arc::make_mut) {
             for ((class, _, id), alert) in std::mem::take(sources).by_end {
-                sources.set(class, id, Some(&change(&alert)), grace);
+                sources.set(class, id, Some((&change(&alert), self.extensions.of(id))), grace);
             }
         }
     }

@@ -208,7 +208,6 @@ fn read_member(
         unconfirmed,
         firing: firing.unwrap_or_else(|| v3::firing(&stored.state(to), notified)),
         orphaned,
-        is_event: stored.is_event(),
         state,
         ..GroupMember::new(id, &stored.state(to))
     }))

@@ -189,7 +189,7 @@ impl Engine {
                 // An event that is stored only for late delivery has ended at its own time.
                 let is_late =
                     self.ledger.may_owe(due, slot, stored) && !self.ledger.is_accepted(slot);
-                let ended = if is_late { alert } else { grace.shown(&alert) };
+                let ended = if is_late { alert } else { grace.shown(&alert, stored.extension()) };
                 reports.push(due, Report::TimedOut(ended));
             }
         }

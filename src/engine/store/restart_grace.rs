@@ -4,6 +4,9 @@
 //! only because tocsin was down, so it keeps firing until it is pushed again, for up to 15 minutes.
 //! A Prometheus that restarted together with tocsin sends nothing for a rule's `for` duration.
 //!
+//! No one resends an event, so a restart does not prolong it. Otherwise its incident would stay open,
+//! and swallow the page of its next firing.
+//!
 //! The notification log decides what an integration is told about a restored alert; see
 //! `Receipts`. A clock gap counts as a restart.
 
@@ -12,16 +15,60 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::alerts::StoredAlert;
+use super::alerts::{Alerts, Origin, StoredAlert};
 use super::ends::Audience;
-use crate::model::{Alert, Timestamp};
+use crate::model::{Alert, AlertId, HashedMap, Timestamp};
 
 pub(in crate::engine) const GRACE_PERIOD: Duration = Duration::from_mins(15);
+
+/// For how long after a startup a restored alert keeps firing, whatever its `endsAt`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Extension {
+    /// Any alert that is not an event.
+    #[default]
+    GracePeriod,
+    /// An event that its sender has been repeating, for as long as one push is valid.
+    Validity,
+    /// Another event without `endsAt`. The backup decides at the startup whether it still needs a page.
+    Startup,
+    None,
+}
+
+impl StoredAlert {
+    pub(in crate::engine) fn extension(&self) -> Extension {
+        match self.origin {
+            Origin::RuleEngine | Origin::Switch | Origin::Backup => Extension::GracePeriod,
+            Origin::Event { fired_at, .. } if fired_at < self.alert.updated_at => {
+                Extension::Validity
+            }
+            Origin::Event { .. } if self.alert.timeout => Extension::Startup,
+            Origin::Event { .. } => Extension::None,
+        }
+    }
+}
+
+/// The stored events' extensions, for the copies of alerts, which lack their origin. An alert is not
+/// restored once it has been pushed again, so a push need not update this.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct Extensions(Arc<HashedMap<Extension>>);
+
+impl Extensions {
+    pub(in crate::engine) fn new(alerts: &Alerts) -> Self {
+        let events = alerts.iter().filter(|it| it.is_event());
+        Self(Arc::new(events.map(|it| (it.id.0, it.extension())).collect()))
+    }
+
+    pub(in crate::engine) fn of(&self, id: AlertId) -> Extension {
+        self.0.get(&id.0).copied().unwrap_or_default()
+    }
+}
 
 /// A state in the store, or its copy in a group.
 pub trait Pushed {
     /// When it was pushed, and its end. Unless an audience is given, that is the end for the routes.
     fn times(&self) -> (Timestamp, Timestamp);
+
+    fn extension(&self) -> Extension;
 
     /// Returns true if that end has passed.
     fn has_ended(&self, now: Timestamp) -> bool {
@@ -34,23 +81,29 @@ impl Pushed for StoredAlert {
     fn times(&self) -> (Timestamp, Timestamp) {
         (self.alert.updated_at, self.end(Audience::Routes))
     }
+
+    fn extension(&self) -> Extension {
+        Self::extension(self)
+    }
 }
 
 impl Pushed for (&StoredAlert, Audience) {
     fn times(&self) -> (Timestamp, Timestamp) {
         (self.0.alert.updated_at, self.0.end(self.1))
     }
-}
 
-impl Pushed for Alert {
-    fn times(&self) -> (Timestamp, Timestamp) {
-        (self.updated_at, self.ends_at)
+    fn extension(&self) -> Extension {
+        self.0.extension()
     }
 }
 
-impl Pushed for Arc<Alert> {
+impl Pushed for (&Arc<Alert>, Extension) {
     fn times(&self) -> (Timestamp, Timestamp) {
-        Alert::times(self)
+        (self.0.updated_at, self.0.ends_at)
+    }
+
+    fn extension(&self) -> Extension {
+        self.1
     }
 }
 
@@ -102,7 +155,19 @@ impl RestartGrace {
         let (ran_from, ran_until) = self.previous_run;
         let stopped_at = if updated_at < ran_from { self.stopped_at } else { ran_until };
         let fired = updated_at < self.started_at && stopped_at.max(updated_at) < ends_at;
-        if fired { ends_at.max(self.ends_at()) } else { ends_at }
+        if !fired {
+            return ends_at;
+        }
+
+        let length = match alert.extension() {
+            Extension::GracePeriod => return ends_at.max(self.ends_at()),
+            Extension::Validity => ends_at.since(updated_at).min(GRACE_PERIOD),
+            Extension::Startup => Duration::from_nanos(1),
+            Extension::None => return ends_at,
+        };
+        // A second restart does not revive an event that has ended since the first.
+        let has_ended = ends_at.max(ran_from + length) <= ran_until;
+        if has_ended { ends_at } else { ends_at.max(self.started_at + length) }
     }
 
     /// The end of the previous run's grace period, until which its restored alerts may have counted
@@ -121,8 +186,8 @@ impl RestartGrace {
 
     /// The alert with its effective `endsAt`.
     #[must_use]
-    pub fn shown(self, alert: &Arc<Alert>) -> Arc<Alert> {
-        match self.end_of(alert) {
+    pub fn shown(self, alert: &Arc<Alert>, extension: Extension) -> Arc<Alert> {
+        match self.end_of(&(alert, extension)) {
             ends_at if ends_at == alert.ends_at => Arc::clone(alert),
             ends_at => Arc::new(Alert { ends_at, ..Alert::clone(alert) }),
         }

@@ -1,8 +1,8 @@
 //! Which notifications restored alerts cause after a startup.
 
 use super::peers::a_peer_notified;
-use super::sim::{Answer, Sim, plan, root, secs, sent};
-use crate::engine::RouteDefinition;
+use super::sim::{Answer, START, Sim, matcher, plan, root, secs, sent};
+use crate::engine::{InhibitRuleDefinition, PlanDefinition, RouteDefinition};
 
 #[test]
 fn a_restored_alert_is_dropped_if_a_peer_has_notified_its_group_since() {
@@ -58,5 +58,67 @@ fn only_an_alert_that_fired_at_the_stop_is_restored_by_repeated_restarts() {
         let firing = sim.engine.alerts().iter().filter(|stored| grace.is_firing(*stored, sim.now));
         let names: Vec<_> = firing.filter_map(|stored| stored.alert.labels.get("name")).collect();
         assert_eq!(names, ["restored"]);
+    }
+}
+
+/// The event `a` is pushed at these seconds, and is valid for 2m. It inhibits `b`. Groups flush every 30s.
+fn with_event(pushes: &[u64]) -> Sim {
+    let inhibit_rules = vec![InhibitRuleDefinition {
+        name: String::new(),
+        source_matchers: vec![matcher("name=a")],
+        target_matchers: vec![matcher("name=b")],
+        equal: Vec::new(),
+    }];
+    let route = RouteDefinition { group_interval: Some(secs(30)), ..root(&["name"]) };
+    let mut sim = Sim::new(PlanDefinition { inhibit_rules, ..plan(vec![route]) });
+    sim.sender = "";
+    for second in pushes {
+        sim.advance((START + secs(*second)).since(sim.now));
+        sim.push(&[("name", "a")], START, sim.now + secs(120));
+    }
+
+    sim.advance((START + secs(60)).since(sim.now));
+    assert_eq!(sim.take_sent(), [sent(30, &["a"])]);
+    sim
+}
+
+fn restart(sim: &mut Sim, downtime: u64) {
+    sim.checkpoint();
+    sim.now = sim.now + secs(downtime);
+    sim.kill();
+}
+
+#[test]
+fn a_restart_prolongs_only_a_repeated_event_and_by_one_validity() {
+    for (pushes, downtime, resolved_at) in
+        [(&[0][..], 0, 120), (&[0], 40, 120), (&[0], 600, 660), (&[0, 10], 600, 780)]
+    {
+        // The second startup reads a snapshot that was taken after the first.
+        for is_restored_again in [false, true] {
+            let mut sim = with_event(pushes);
+            restart(&mut sim, downtime);
+            if is_restored_again {
+                restart(&mut sim, 0);
+            }
+            sim.advance(secs(180));
+            assert_eq!(sim.take_sent(), [sent(resolved_at, &["-a"])], "{pushes:?} {downtime}");
+
+            sim.push(&[("name", "a")], sim.now, sim.now + secs(120));
+            sim.advance(secs(30));
+            assert_eq!(sim.sent.len(), 1, "the next firing: {pushes:?} {downtime}");
+        }
+    }
+}
+
+#[test]
+fn an_event_that_has_ended_inhibits_nothing_after_a_restart() {
+    for (pushes, runs_for) in [(&[0][..], 0), (&[0, 10], 150)] {
+        let mut sim = with_event(pushes);
+        restart(&mut sim, 600);
+        sim.advance(secs(runs_for));
+        restart(&mut sim, 0);
+        sim.fire(&[("name", "b")]);
+        sim.advance(secs(30));
+        assert_eq!(sim.take_sent().pop(), Some(sent(690 + runs_for, &["b"])), "{pushes:?}");
     }
 }

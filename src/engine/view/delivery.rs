@@ -178,7 +178,10 @@ impl Engine {
 
 impl LocalDelivery {
     fn alert_view(&self, id: AlertId, alert: &Arc<Alert>) -> AlertView {
-        AlertView { alert: self.grace.shown(alert), matching: self.silences.matches.matching(id) }
+        AlertView {
+            alert: self.grace.shown(alert, self.extensions.of(id)),
+            matching: self.silences.matches.matching(id),
+        }
     }
 
     /// `None` without a plan.

@@ -21,7 +21,6 @@ use crate::engine::routing::root::Root;
 use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::engine::store::disagreements::Disagreement;
 use crate::engine::store::ends::Audience;
-use crate::engine::store::restart_grace::Pushed;
 use crate::model::{Alert, AlertId, Change, PagesMissed, Silence, Timestamp, hash_labels};
 
 /// The firing alerts and their notification status at one time.
@@ -107,7 +106,8 @@ impl Engine {
             let has_ended = !grace.is_firing(&(stored, Audience::Anyone), now);
             if has_ended {
                 if stored.phase == Change::Firing && grace.end_of(stored) > self.swept_at {
-                    timed_out.push(grace.shown(&stored.state(Audience::Routes)));
+                    timed_out
+                        .push(grace.shown(&stored.state(Audience::Routes), stored.extension()));
                 }
                 if !self.is_kept_firing(slot, now) {
                     continue;
@@ -170,9 +170,11 @@ impl Engine {
         let (grace, shown) = (self.delivery.grace, stored.state(Audience::Anyone));
         LiveAlert {
             id: stored.id,
-            alert: grace.shown(&shown),
+            alert: grace.shown(&shown, stored.extension()),
             starts_at: stored.origin.start_of(&stored.alert),
-            restored_until: shown.has_ended(now).then(|| grace.end_of(&shown)),
+            restored_until: shown
+                .is_resolved_at(now)
+                .then(|| grace.end_of(&(stored, Audience::Anyone))),
             is_restored: grace.is_restored(&stored.alert, now),
             is_in_grace: stored.end(Audience::Sender) <= now && shown.ends_at > now,
             has_timed_out: false,

@@ -245,10 +245,7 @@ fn firing(
     grace: RestartGrace,
     now: Timestamp,
 ) -> impl Iterator<Item = &GroupMember> {
-    group
-        .members
-        .iter()
-        .filter(move |member| !member.orphaned && grace.is_firing(&member.alert, now))
+    group.members.iter().filter(move |member| !member.orphaned && grace.is_firing(*member, now))
 }
 
 fn error_of(run: &IntegrationRun) -> Option<(Arc<str>, FailureReason)> {

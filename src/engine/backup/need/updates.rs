@@ -91,9 +91,10 @@ impl Engine {
 
         // The pushes of an alert that timed out are not sent any more, so they can never be
         // accepted.
+        let extension = self.delivery.extensions.of(id);
         let had_timed_out = put.previous.as_ref().is_some_and(|previous| {
             !previous.is_resolved_at(previous.updated_at)
-                && !self.delivery.grace.is_firing(previous, now)
+                && !self.delivery.grace.is_firing(&(previous, extension), now)
         });
         if had_timed_out {
             needs.forget(id);
@@ -113,7 +114,8 @@ impl Engine {
         if policy.is_trigger(&stored.alert.labels) {
             // A mere resend of a `--delivery.fallback-on` alert changes nothing for the other
             // alerts. A restored one fires for the whole grace period, until it is pushed again.
-            let previous_end = put.previous.as_ref().map(|alert| self.delivery.grace.end_of(alert));
+            let previous_end =
+                put.previous.as_ref().map(|alert| self.delivery.grace.end_of(&(alert, extension)));
             let is_extended = is_firing && previous_end <= Some(stored.end(Audience::Routes));
             match &mut needs.forced_until {
                 Some(until) if is_extended => *until = stored.end(Audience::Routes).max(*until),

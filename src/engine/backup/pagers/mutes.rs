@@ -21,7 +21,7 @@ use crate::engine::mute::inhibit::Inhibitor;
 use crate::engine::routing::plan::Plan;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::engine::store::ends::Audience;
-use crate::engine::store::restart_grace::RestartGrace;
+use crate::engine::store::restart_grace::{Extension, RestartGrace};
 use crate::model::{Alert, AlertId, LabelSet, Timestamp};
 
 /// The longest that a source inhibits after its timeout: a default `group_interval`.
@@ -77,6 +77,9 @@ impl CopiedMutes {
             // An event without `endsAt` is never resent, not even after a restart, so it ends like
             // a resolve.
             (ends_at, updated_at) = (stored.end(Audience::Sender), stored.end(Audience::Sender));
+        } else if stored.extension() == Extension::None {
+            // A restart does not prolong this event either.
+            updated_at = ends_at;
         }
 
         for entry in paging.entries() {

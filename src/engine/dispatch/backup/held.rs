@@ -49,7 +49,7 @@ impl LocalDelivery {
         member: &GroupMember,
         at: Timestamp,
     ) -> bool {
-        self.grace.is_firing(&member.alert, at)
+        self.grace.is_firing(member, at)
             || is_held(group, member, self.held_timeouts(), &self.nflog, at)
     }
 
@@ -58,7 +58,7 @@ impl LocalDelivery {
         let groups = self.held_timeouts().into_iter().flat_map(|_| self.dispatcher.groups());
         let held = groups.flat_map(|group| {
             group.members.iter().filter(move |member| {
-                !self.grace.is_firing(&member.alert, now) && self.keeps_open(group, member, now)
+                !self.grace.is_firing(*member, now) && self.keeps_open(group, member, now)
             })
         });
         held.map(|member| Arc::clone(&member.alert)).collect()

@@ -59,7 +59,7 @@ impl Outbox {
 
         let covering = silences.acknowledgements(member.id, now).filter(|silence| {
             (firing.began_at..silence.ends_at).contains(&silence.starts_at)
-                && grace.is_firing(&member.alert, silence.starts_at)
+                && grace.is_firing(member, silence.starts_at)
         });
         for silence in covering.filter_map(|silence| silences.get(&silence.id)) {
             let reported = &mut self.acknowledged.reported;

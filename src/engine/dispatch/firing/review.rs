@@ -136,7 +136,7 @@ impl AggregationGroup {
                 && other.id != member.id
                 && other.firing.began_at <= logged_at
                 && other.firing.paused_at < logged_at
-                && grace.is_firing(&other.alert, now)
+                && grace.is_firing(other, now)
         };
         let route = self.route.and_then(|index| plan.routes.get(index));
         let mut rules = route.into_iter().flat_map(|route| plan.routes.derived_from(route));

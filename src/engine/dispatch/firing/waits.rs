@@ -49,7 +49,7 @@ impl LocalDelivery {
             return;
         };
         let all = group.receiver.all();
-        if member.orphaned || all.is_empty() || !self.grace.is_firing(&member.alert, now) {
+        if member.orphaned || all.is_empty() || !self.grace.is_firing(member, now) {
             return;
         }
         let (reason, until) = if member.has_paged(all) {

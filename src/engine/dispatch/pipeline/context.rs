@@ -87,7 +87,7 @@ impl FlushContext<'_> {
     pub(super) fn is_held(&self, id: AlertId) -> bool {
         let member = self.timeouts.and_then(|_| self.group.member(id));
         member.is_some_and(|member| {
-            !self.grace.is_firing(&member.alert, self.now)
+            !self.grace.is_firing(member, self.now)
                 && is_held(self.group, member, self.timeouts, self.nflog, self.now)
         })
     }

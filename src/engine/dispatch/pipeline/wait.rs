@@ -61,7 +61,7 @@ pub(super) fn refresh_batch(batch: &mut FlushBatch, kept: &[u64], context: &mut 
     let failing = context.group.failing;
     for alert in batch.alerts.iter_mut().filter(|alert| alert.muted.is_none()) {
         let Some(member) = context.group.member(alert.id) else { continue };
-        let resolved = !grace.is_firing(&member.alert, now);
+        let resolved = !grace.is_firing(member, now);
         let is_confirmed = alert.restored && !grace.is_restored(&member.alert, now);
         let is_kept = resolved && !alert.restored && kept.binary_search(&alert.hash).is_ok();
         if is_kept || (resolved == alert.resolved && !is_confirmed) {

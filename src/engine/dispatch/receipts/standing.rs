@@ -95,9 +95,11 @@ impl Receipts {
 
     fn has_unconfirmed_resolve(&self, alert: &FlushAlert, context: &FlushContext<'_>) -> bool {
         let sent_at = context.group.unconfirmed_at;
-        let end = context.grace.end_of(&alert.alert).max(context.grace.previous_end());
-        sent_at <= end + UNCONFIRMED_RESOLVE_TIMEOUT
-            && context.group.member(alert.id).is_some_and(|m| self.is_unconfirmed(m, sent_at))
+        context.group.member(alert.id).is_some_and(|member| {
+            let end = context.grace.end_of(&(&alert.alert, member.extension));
+            sent_at <= end.max(context.grace.previous_end()) + UNCONFIRMED_RESOLVE_TIMEOUT
+                && self.is_unconfirmed(member, sent_at)
+        })
     }
 
     /// Returns true if the log has forgotten that a resolved alert fired. It forgets an alert that was
@@ -108,9 +110,10 @@ impl Receipts {
         batch: &FlushBatch,
         context: &FlushContext<'_>,
     ) -> bool {
-        let settled_at = context.grace.end_of(&alert.alert) + batch.options.group_interval;
-        let is_unknown_to_peer = self.is_by_peer() && !self.last.is_by_peer_after(settled_at);
         context.group.member(alert.id).is_some_and(|member| {
+            let end = context.grace.end_of(&(&alert.alert, member.extension));
+            let settled_at = end + batch.options.group_interval;
+            let is_unknown_to_peer = self.is_by_peer() && !self.last.is_by_peer_after(settled_at);
             (member.orphaned || alert.unmutable || is_unknown_to_peer)
                 && member.known_to().contains(self.bit)
         })
@@ -118,7 +121,7 @@ impl Receipts {
 
     /// Decides whether each restored alert, which has not been pushed since startup, counts as firing,
     /// resolved or absent. The stored state counts after an unconfirmed request, and for an event's
-    /// resolve unless a peer has notified since. Otherwise the log decides.
+    /// end unless a peer has notified since. Otherwise the log decides.
     pub(in crate::engine::dispatch) fn classify_restored(
         &self,
         batch: &mut FlushBatch,
@@ -128,9 +131,11 @@ impl Receipts {
         for alert in batch.alerts.iter_mut().filter(|alert| alert.restored) {
             let member = context.group.member(alert.id);
             let is_current = member.is_some_and(|member| {
+                let ended_at = member.alert.updated_at.max(member.alert.ends_at);
                 self.is_unconfirmed(member, sent_at)
-                    || (member.is_resolved_event()
-                        && !self.last.is_by_peer_after(member.alert.updated_at))
+                    || (member.is_event()
+                        && alert.resolved
+                        && !self.last.is_by_peer_after(ended_at))
             });
             let is_firing = if is_current {
                 !alert.resolved

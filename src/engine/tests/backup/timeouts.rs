@@ -185,3 +185,18 @@ fn a_reload_does_not_resolve_a_held_alert() {
     assert_eq!(keys(&world), [r#"{}:{tocsin="fallback:eu"}"#]);
     assert!(world.pages()[0].ends_with(" -a"));
 }
+
+#[test]
+fn a_restart_does_not_keep_an_events_incident_open() {
+    for restarts in [false, true] {
+        let mut world = cut_off(0);
+        let now = world.now();
+        world.push(vec![alert("a", "", (now, now + secs(6 * MINUTE)), now)]);
+        world.run(4);
+        if restarts {
+            world.restart_sidecar(MINUTE);
+        }
+        world.run(13);
+        assert_eq!(world.pages(), ["2:00 a", "7:00 -a"], "{restarts}");
+    }
+}

@@ -206,7 +206,7 @@ fn group(number: usize, plan: &Plan, stored: &StoredAlert) -> AggregationGroup {
             was_attempted: number == 1,
         },
         orphaned: number == 0,
-        is_event: stored.is_event(),
+        extension: stored.extension(),
         state: nth(&variants!(AlertState: Unprocessed, Active, Suppressed), number),
         muted_by: 0,
     };
