@@ -30,7 +30,7 @@ fn rules(firing: &[&str], targets: usize) -> String {
         for number in 0..if name == "Target" { targets } else { 1 } {
             rules.push(json!({
                 "alert": name,
-                "expr": format!("vector({}) > 0", u8::from(firing.contains(&name))),
+                "expr": format!("vector(time()) * {} > 0", u8::from(firing.contains(&name))),
                 "labels": { "severity": severity, "number": number.to_string() },
             }));
         }

@@ -92,8 +92,8 @@ async fn explain_names_the_grace_and_a_resolve_ends_it() {
 /// How many alerts keep firing. Each has a rule group of its own, which Prometheus evaluates at its
 /// own offset.
 const LASTING: usize = 10;
-/// A bare `vector(1)` would get no grace.
-const FIRING: &str = "vector(1) > 0";
+/// A constant rule would get no grace.
+const FIRING: &str = "vector(time()) > 0";
 /// Allowance for starting a program or delivering a notification.
 const SLACK: Duration = Duration::from_secs(10);
 
