@@ -151,6 +151,10 @@ impl Engine {
                 self.rule_engines.stop_watching();
                 None
             }
+            Input::ConstantRules(rules) => {
+                self.ledger.constant_rules = rules;
+                None
+            }
             Input::PlanApplied(plan) => {
                 let applied = DeliveryRecord::Plan(plan.encode());
                 self.apply_plan(now, plan);

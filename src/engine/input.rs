@@ -17,6 +17,7 @@ use super::mute::owners::SilenceNote;
 use super::mute::silence::{SilenceChange, SilenceError};
 use super::routing::plan::Plan;
 use super::store::claim::Claim;
+use super::store::constant_rules::ConstantRules;
 use super::store::direct_path::DirectPath;
 use crate::engine::routing::alertmanager_entry::EntryKey;
 use crate::model::{
@@ -102,6 +103,8 @@ pub enum Input {
     PolledSender {
         name: Option<Box<str>>,
     },
+    /// The polled rule engine's rules have been read. It is not recorded.
+    ConstantRules(ConstantRules),
     /// An `alertmanager.yml` was loaded.
     PlanApplied(Arc<Plan>),
     /// The `alertmanager.yml` was removed, which ends local delivery. Silences and the notification

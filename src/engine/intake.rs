@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::action::{Action, Notice};
 use super::engine::Engine;
-use super::forwarding::routing::Routing;
 use super::input::{Handled, LateResend};
 use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
@@ -12,10 +11,11 @@ use super::routing::plan::Plan;
 use super::store::alerts::{Capacity, HashedAlert, Origin, StoredAlert};
 use super::store::ends::{Grace, Reach};
 use super::store::eviction::Exhausted;
+use super::store::inhibitor_grace::FiringTargets;
 use super::store::origin::{Origins, lacks_start};
 use super::store::timeout_grace::DEFAULT_GRACE;
 use crate::engine::store::ends::Audience;
-use crate::model::{Accepted, Alert, AlertId, Change, LabelSet, Sequence, Timestamp, Timing};
+use crate::model::{Accepted, Alert, AlertId, Change, Sequence, Timestamp, Timing};
 
 impl Engine {
     /// Removes the alerts that their sender resends soon from a push that may be old. Returns true if
@@ -43,9 +43,9 @@ impl Engine {
         let mut record = AlertsRecord::new(now, path.as_deref());
         let mut handled =
             Handled { accepted: Vec::with_capacity(alerts.len()), ..Handled::default() };
-        let mut exhausted = Exhausted::default();
+        let (mut exhausted, targets) = (Exhausted::default(), FiringTargets::default());
         for mut hashed in self.prepare(now, alerts) {
-            self.add_grace(&mut hashed, is_over_socket, path.is_some());
+            self.add_grace(&mut hashed, is_over_socket, path.is_some(), &targets);
             if !self.is_within_alertname_limit(&hashed.alert, now) {
                 self.report_limited(now, &hashed.alert);
                 handled.limited += 1;
@@ -107,7 +107,7 @@ impl Engine {
         })
     }
 
-    fn is_in_grace(&self, stored: &StoredAlert, now: Timestamp) -> bool {
+    pub(super) fn is_in_grace(&self, stored: &StoredAlert, now: Timestamp) -> bool {
         stored.phase == Change::Firing
             && stored.end(Audience::Sender) <= now
             && stored.end(Audience::Sender) < stored.end(Audience::Anyone)
@@ -127,7 +127,13 @@ impl Engine {
     }
 
     /// Decides whether tocsin is a pushed alert's only path, and adds the timeout grace.
-    fn add_grace(&self, new: &mut HashedAlert, is_over_socket: bool, is_relayed: bool) {
+    fn add_grace(
+        &self,
+        new: &mut HashedAlert,
+        is_over_socket: bool,
+        is_relayed: bool,
+        targets: &FiringTargets,
+    ) {
         let polled = &self.delivery.direct;
         let origins = Origins { polled, switches: &self.limits.switches };
         let is_only_path = is_over_socket
@@ -146,7 +152,11 @@ impl Engine {
         // If a relayed alert is valid for this long, an earlier tocsin has extended it.
         let is_extended = is_relayed && new.alert.ends_at > new.alert.updated_at + grace;
         new.is_only_path = is_only_path;
-        if grace.is_zero() || is_extended || !self.may_extend(&new.alert) {
+        if grace.is_zero()
+            || is_extended
+            || !self.limits.may_extend(&new.alert)
+            || self.may_only_feed_switch(&new.alert, targets, new.alert.updated_at)
+        {
             return;
         }
 
@@ -176,18 +186,6 @@ impl Engine {
                 && stored.end(Audience::Sender) < expired.ends_at
                 && self.delivery.grace.is_firing(&(*stored, Audience::Anyone), expired.updated_at)
         })
-    }
-
-    /// A dead rule engine must not feed a switch. But an inhibitor that timed out before its targets
-    /// would cause a page for each of them.
-    fn may_extend(&self, alert: &Alert) -> bool {
-        self.limits.may_extend(alert)
-            && (!alert.may_feed_switch() || self.is_inhibitor(&alert.labels))
-    }
-
-    fn is_inhibitor(&self, labels: &LabelSet) -> bool {
-        let own = Routing { plan: self.delivery.plan.clone(), rules: Vec::new() };
-        own.is_inhibitor(labels) || self.ledger.is_inhibitor(labels)
     }
 
     fn report_limited(&mut self, now: Timestamp, alert: &Alert) {

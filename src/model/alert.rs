@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use percent_encoding::percent_decode_str;
-
 use super::{Fingerprint, LabelSet, LabelSetBuilder, Timestamp};
 
 /// The annotation of a firing that is delivered late: the time at which it really ended.
@@ -91,17 +89,6 @@ impl Alert {
 
     pub(crate) fn is_marked_late(&self) -> bool {
         [ENDED_AT, LAST_REPORTED_AT].iter().any(|name| self.annotations.get(name).is_some())
-    }
-
-    /// Returns true if the link shows a rule whose whole expression is `vector(NUMBER)`. Such a rule
-    /// always fires, so its likely use is to feed a dead man's switch.
-    pub(crate) fn may_feed_switch(&self) -> bool {
-        let Some((_, query)) = self.generator_url.split_once('?') else { return false };
-        let Some(rest) = query.strip_prefix("g0.expr=vector") else { return false };
-        let argument =
-            percent_decode_str(rest.split('&').next().unwrap_or(rest)).decode_utf8_lossy();
-        let number = argument.strip_prefix('(').and_then(|it| it.strip_suffix(')'));
-        number.is_some_and(|it| it.parse::<f64>().is_ok())
     }
 
     /// The resolve of one of tocsin's own alerts.

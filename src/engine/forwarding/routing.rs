@@ -19,10 +19,10 @@ const MINUTE: Duration = Duration::from_mins(1);
 /// A route, and the hash of a group's labels.
 pub(super) type GroupKey = (usize, u64);
 /// An inhibition rule's number, and the hash of its `equal` labels.
-pub(super) type InhibitKey = (usize, u64);
+pub(in crate::engine) type InhibitKey = (usize, u64);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Side {
+pub(in crate::engine) enum Side {
     Source,
     Target,
 }
@@ -92,11 +92,11 @@ impl Routing {
         rules.iter().enumerate().filter_map(side).collect()
     }
 
-    pub(super) fn inhibit_keys(&self, labels: &LabelSet, side: Side) -> Vec<InhibitKey> {
+    pub(in crate::engine) fn inhibit_keys(&self, labels: &LabelSet, side: Side) -> Vec<InhibitKey> {
         self.inhibit_sides(labels).into_iter().filter(|it| it.1 == side).map(|it| it.0).collect()
     }
 
-    pub(in crate::engine) fn is_inhibitor(&self, labels: &LabelSet) -> bool {
+    pub(super) fn is_inhibitor(&self, labels: &LabelSet) -> bool {
         let rules = self.plan.as_ref().map_or(&[][..], |plan| &plan.inhibit_rules);
         let sent = rules.first().and_then(|_| self.sent(labels));
         sent.is_some_and(|it| rules.iter().any(|rule| matches_all(&rule.source_matchers, &it)))

@@ -7,6 +7,7 @@ mod escalation;
 mod failing;
 mod forwarding;
 mod golden;
+mod grace;
 mod hung_requests;
 mod inhibition;
 mod live;

@@ -30,6 +30,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 // About 45,000 rules. Before 2.49, Prometheus also includes each rule's active alerts.
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
+/// More rule names could make a URL too long for a proxy.
+const MAX_FILTER_NAMES: usize = 50;
 /// The last path segments of the web UIs' pages.
 const UI_PAGES: [&str; 12] = [
     "alertmanager-discovery",
@@ -297,15 +299,19 @@ impl Client {
             .await
     }
 
-    /// The rules that are called `name` or like one of `previous`. An old Prometheus ignores the
-    /// filter, and returns all rules.
+    /// The rules that are called `name` or like one of `previous`, with their alerts. It returns all
+    /// rules if there are many names, or if an old Prometheus ignores the filter.
     pub(crate) async fn rules_named(
         &self,
         name: &str,
         settings: Arc<Settings>,
         previous: Arc<[Rule]>,
     ) -> Result<Arc<[Rule]>, ReadError> {
-        let names: BTreeSet<&str> = previous.iter().map(|rule| &*rule.name).chain([name]).collect();
+        let mut names = BTreeSet::from_iter(previous.iter().map(|rule| &*rule.name).chain([name]));
+        if names.len() > MAX_FILTER_NAMES {
+            names.clear();
+        }
+
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(names.into_iter().map(|name| ("rule_name[]", name)))
             .finish();

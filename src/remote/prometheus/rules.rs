@@ -9,6 +9,7 @@ use super::rule_labels::{RuleLabels, prints_value};
 use super::server::Server;
 use super::settings::Settings;
 use crate::config::PrometheusConfig;
+use crate::engine::store::constant_rules::is_constant;
 use crate::model::{LabelSet, Timestamp, truncate_for_display};
 
 /// A rule that [must push](Rule::must_push) does so about this often, or more often.
@@ -28,7 +29,11 @@ pub(crate) struct Rule {
     pub(crate) interval: Duration,
     /// Its `for`.
     pub(crate) hold: Duration,
+    /// Whether its expression reads neither data nor the time.
+    pub(crate) is_constant: bool,
     pub(crate) state: RuleState,
+    /// Its pending and firing alerts, before relabeling. Empty if the response omits them.
+    pub(crate) alerts: Vec<LabelSet>,
     pub(crate) health: RuleHealth,
 }
 
@@ -133,7 +138,9 @@ impl Rule {
             value_labels,
             interval: Duration::from_mins(1),
             hold: Duration::ZERO,
+            is_constant: false,
             state: RuleState::Inactive,
+            alerts: Vec::new(),
             health: RuleHealth::Ok,
         }
     }
@@ -157,6 +164,7 @@ struct Group {
 struct ListedRule {
     r#type: String,
     name: String,
+    query: String,
     state: String,
     health: String,
     last_error: String,
@@ -169,6 +177,7 @@ struct ListedRule {
 #[serde(default, rename_all = "camelCase")]
 struct ListedAlert {
     active_at: Option<String>,
+    labels: Option<BTreeMap<String, String>>,
 }
 
 impl RuleGroups {
@@ -182,7 +191,9 @@ impl RuleGroups {
             for listed in group.rules.into_iter().filter(|rule| rule.r#type == "alerting") {
                 let written = listed.written_labels();
                 all.push(Rule {
+                    is_constant: is_constant(&listed.query),
                     state: listed.state(),
+                    alerts: listed.alert_labels(),
                     health: listed.health(failed.contains(written.known.as_packed())),
                     written: written.known.clone(),
                     labels: written.relabel(&settings.config),
@@ -213,6 +224,13 @@ impl ListedRule {
     fn value_labels(&self) -> BTreeSet<String> {
         let printing = self.labels.iter().flatten().filter(|(_, value)| prints_value(value));
         printing.map(|(name, _)| name.clone()).collect()
+    }
+
+    fn alert_labels(&self) -> Vec<LabelSet> {
+        let labels = |alert: &ListedAlert| -> LabelSet {
+            alert.labels.iter().flatten().filter(|(_, value)| !value.is_empty()).collect()
+        };
+        self.alerts.iter().flatten().map(labels).collect()
     }
 
     fn state(&self) -> RuleState {

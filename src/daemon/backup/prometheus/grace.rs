@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::active_alerts::ActiveAlerts;
 use super::timeouts::TimedOut;
 use crate::model::{Accepted, Timestamp};
 
@@ -47,16 +48,20 @@ impl GraceEnds {
         readable.any(|at| at <= now && read_at < Some(at.max(now - max_age)))
     }
 
-    /// The alerts that a read at `read_at` shows to be dropped. It has found rules of the `active` names.
+    /// The alerts that a read at `read_at` shows to be dropped. It has found rules of the `active` names,
+    /// and for some of those the `alerts`.
     pub(super) fn dropped(
         &self,
         timed_out: &[TimedOut],
         active: &BTreeSet<&str>,
+        alerts: &ActiveAlerts,
         read_at: Timestamp,
     ) -> Vec<Accepted> {
         let is_dropped = |it: &&TimedOut| {
+            // An earlier tocsin may have relabeled a relayed alert.
+            let is_excluded = || !it.is_relayed && alerts.exclude(&it.alert.labels);
             self.readable_at(it).is_some_and(|at| at <= read_at)
-                && !active.contains(it.alert.name())
+                && (!active.contains(it.alert.name()) || is_excluded())
         };
         timed_out.iter().filter(is_dropped).filter_map(|it| it.in_grace.clone()).collect()
     }

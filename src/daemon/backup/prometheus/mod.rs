@@ -6,6 +6,7 @@
 //! page?) and `timeouts` (has a timed-out alert really ended?). `direct` tells the engine what
 //! Prometheus delivers without tocsin.
 
+mod active_alerts;
 mod direct;
 mod fault;
 mod grace;

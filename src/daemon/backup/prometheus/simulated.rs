@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::active_alerts::ActiveAlerts;
 use super::direct::DirectWatch;
 use super::observation::{Observation, State};
 use super::proof::{Proof, Rising};
@@ -127,10 +128,17 @@ impl SimulatedPolls {
         (now, world_time): (Timestamp, Timestamp),
     ) -> (Vec<AlertId>, Vec<Accepted>) {
         let timed_out = has_read_rules.then(|| Sender::of(&self.observed).timed_out(engine, now));
-        let found = Found { left_out: TimedOut::left_out(engine, now), timed_out };
+        let found = Found {
+            left_out: TimedOut::left_out(engine, now),
+            timed_out,
+            active: ActiveAlerts::default(),
+        };
         let instant = self.started_at.1 + world_time.since(self.started_at.0);
         let dropped = self.timeouts.dropped(&found, &self.observed, false, now);
-        (self.timeouts.confirm(&found, &self.observed, false, instant), dropped)
+        (
+            self.timeouts.confirm(&found, &self.observed, false, instant),
+            engine.graces_to_end(dropped, now),
+        )
     }
 }
 
@@ -143,7 +151,9 @@ fn rule(name: &str, state: RuleState) -> Rule {
         value_labels: BTreeSet::new(),
         interval: Duration::from_secs(15),
         hold: Duration::ZERO,
+        is_constant: false,
         state,
+        alerts: Vec::new(),
         health: RuleHealth::Ok,
     }
 }

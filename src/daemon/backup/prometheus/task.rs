@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::active_alerts::ActiveAlerts;
 use super::direct::DirectWatch;
 use super::implied::is_implied;
 use super::lacking::Lacking;
@@ -20,6 +21,7 @@ use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::daemon::{Handle, Options, clock};
 use crate::discovery::{TargetGroup, TargetSets};
+use crate::engine::store::constant_rules::ConstantRules;
 use crate::engine::{DeliveryInput, Input};
 use crate::remote::prometheus::{Client, MAX_EMPTY_AT_STARTUP, PUSH_PERIOD};
 use crate::remote::timers::scaled;
@@ -156,6 +158,9 @@ impl PrometheusTask {
             let has_read_rules =
                 self.reader.poll(&daemon.id, &daemon.upstream.status, is_asked).await;
             self.publish_own_rules(&Arc::clone(&daemon.rules.borrow()));
+            if has_read_rules {
+                self.send_constant_rules(&daemon).await;
+            }
             self.identify_sender(&daemon).await;
             // This comes first, or a new target would be sent all firing alerts.
             self.send_direct_path(&daemon, set.is_some()).await;
@@ -239,6 +244,14 @@ impl PrometheusTask {
         }
     }
 
+    async fn send_constant_rules(&self, daemon: &Handle) {
+        let Ok(rules) = &self.reader.observed.rules else { return };
+        let rules = ConstantRules::new(
+            rules.iter().filter_map(|it| Some((it.sent_name()?, it.is_constant))),
+        );
+        daemon.engine.send_input(Input::ConstantRules(rules)).await;
+    }
+
     /// Finds Prometheus's pushes, and tells the engine to leave that sender to the [`Outage`].
     async fn identify_sender(&mut self, daemon: &Handle) {
         let observed = &mut self.reader.observed;
@@ -274,19 +287,23 @@ impl PrometheusTask {
     async fn confirm_timeouts(&mut self, daemon: &Handle, has_read_rules: bool) {
         let observed = &self.reader.observed;
         let left_out = daemon.engine.read(|state| TimedOut::left_out(state.engine, state.now));
-        let mut found = Found { left_out: left_out.await.unwrap_or_default(), timed_out: None };
-        if has_read_rules {
-            found.timed_out = Some(TimedOut::of(&daemon.engine, observed).await);
-        }
-
+        let left_out = left_out.await.unwrap_or_default();
+        let mut found = Found { left_out, timed_out: None, active: ActiveAlerts::default() };
         let may_be_renamed =
             observed.relabels_per_entry() || !daemon.rules.borrow().relabel.is_empty();
-        daemon.manager.end_grace(self.timeouts.dropped(
-            &found,
-            observed,
-            may_be_renamed,
-            clock::now(),
-        ));
+        if has_read_rules {
+            let timed_out = found.timed_out.insert(TimedOut::of(&daemon.engine, observed).await);
+            if !may_be_renamed {
+                found.active =
+                    ActiveAlerts::read(&self.reader.client, observed, timed_out, daemon).await;
+            }
+        }
+
+        let dropped = self.timeouts.dropped(&found, observed, may_be_renamed, clock::now());
+        let ending =
+            daemon.engine.read(move |state| state.engine.graces_to_end(dropped, state.now));
+        daemon.manager.end_grace(ending.await.unwrap_or_default());
+
         let ended = self.timeouts.confirm(&found, observed, may_be_renamed, Instant::now());
         if !ended.is_empty() {
             let confirmed = DeliveryInput::TimeoutsConfirmed(ended);

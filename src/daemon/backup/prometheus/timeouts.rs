@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::active_alerts::ActiveAlerts;
 use super::grace::GraceEnds;
 use super::observation::Observation;
 use crate::daemon::actor::mailbox::EngineHandle;
@@ -35,6 +36,8 @@ pub(super) struct TimedOut {
     pub(super) alert: Arc<Alert>,
     /// Whether Prometheus keeps pushing without this alert, under a new name.
     has_new_sender: bool,
+    /// Whether it came through another tocsin.
+    pub(super) is_relayed: bool,
     /// Set while it fires by the grace.
     pub(super) in_grace: Option<Accepted>,
 }
@@ -87,6 +90,7 @@ impl TimedOut {
             id: stored.id,
             alert: Arc::clone(&stored.alert),
             has_new_sender: false,
+            is_relayed: stored.path.is_some(),
             in_grace: None,
         }
     }
@@ -123,6 +127,8 @@ pub(super) struct Found {
     pub(super) left_out: Vec<TimedOut>,
     /// All of them, if the poll has read the rules.
     pub(super) timed_out: Option<Vec<TimedOut>>,
+    /// What the rules of their names still produce.
+    pub(super) active: ActiveAlerts,
 }
 
 impl Timeouts {
@@ -149,7 +155,7 @@ impl Timeouts {
         ended
     }
 
-    /// Takes the same poll, and returns the alerts whose grace can end.
+    /// Takes the same poll, and returns the alerts in their grace that no rule produces.
     pub(super) fn dropped(
         &mut self,
         found: &Found,
@@ -165,7 +171,9 @@ impl Timeouts {
             .as_ref()
             .and_then(|_| active_names(observed.rules.as_deref().ok()?, may_be_renamed));
         match (&found.timed_out, active, observed.rules_read_at) {
-            (Some(all), Some(active), Some(read_at)) => self.grace.dropped(all, &active, read_at),
+            (Some(all), Some(active), Some(read_at)) => {
+                self.grace.dropped(all, &active, &found.active, read_at)
+            }
             _ => Vec::new(),
         }
     }
@@ -291,7 +299,7 @@ mod tests {
             generator_url: "".into(),
             timeout: false,
         });
-        [TimedOut { id: AlertId(1), alert, has_new_sender, in_grace: None }]
+        [TimedOut { id: AlertId(1), alert, has_new_sender, is_relayed: false, in_grace: None }]
     }
 
     /// `reads` has a character for each read, 5m apart: the rule of the alert `A` is inactive (`.`),

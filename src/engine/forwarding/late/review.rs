@@ -135,7 +135,11 @@ impl Ledger {
 
         let first_flush = unseen.fired_at + timers.wait;
         if is_new {
-            if stored.alert.may_feed_switch() && !routing.is_inhibitor(labels) {
+            // A late heartbeat would hide that its rule engine has died.
+            if stored.phase == Change::Firing
+                && self.constant_rules.produce(&stored.alert)
+                && inhibitions.targets_of(labels) == Targets::None
+            {
                 return Verdict::GiveUp;
             } else if routing.mutes_by_time(labels, unseen.fired_at, end) {
                 return Verdict::Muted(UpstreamMute::UNNAMED_TIME);

@@ -57,12 +57,13 @@ use super::late::ended::Ended;
 use super::late::state::{Exposure, Unseen};
 use super::routing::Routing;
 use crate::engine::store::alerts::{AlertSlot, Alerts, PutResult, StoredAlert};
+use crate::engine::store::constant_rules::ConstantRules;
 use crate::engine::store::ends::Audience;
 use crate::engine::store::limits::StoreLimits;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{
-    AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome, LabelSet,
-    RejectedAlert, Timestamp,
+    AlertId, Balance, Change, ChangeOutcome, Destination, Expiry, ForwardOutcome, RejectedAlert,
+    Timestamp,
 };
 
 /// How long after a resolve the request that carried the firing may still succeed.
@@ -94,6 +95,8 @@ pub struct Ledger {
     pub(in crate::engine) tracks_since: Option<Timestamp>,
     /// Oldest first.
     pub(in crate::engine) removed: Vec<Removed>,
+    /// From the last poll. Not durable.
+    pub(in crate::engine) constant_rules: ConstantRules,
 }
 
 impl Ledger {
@@ -165,9 +168,10 @@ impl Ledger {
         known.min_by_key(|routing| routing.plan.is_none()).unwrap_or(Routing::UNKNOWN)
     }
 
-    /// Returns true if the alert is a source of any Alertmanager's inhibition rules.
-    pub(in crate::engine) fn is_inhibitor(&self, labels: &LabelSet) -> bool {
-        self.destinations.iter().flat_map(|it| &it.routing).any(|it| it.is_inhibitor(labels))
+    /// The configuration of each entry.
+    pub(in crate::engine) fn routings(&self) -> impl Iterator<Item = &Routing> {
+        let entries = self.destinations.chunk_by(|a, b| a.destination.set == b.destination.set);
+        entries.map(|entry| self.routing(entry[0].destination.set))
     }
 
     /// The outcome of a firing that one Alertmanager missed: `noticed` if any Alertmanager of the

@@ -1,5 +1,6 @@
 //! What tocsin reads from `--prometheus.url`, and when it pages for Prometheus itself.
 
+mod grace;
 mod mocked;
 mod outages;
 mod setups;
