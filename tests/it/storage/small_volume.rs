@@ -223,14 +223,15 @@ async fn a_few_pushes_survive_a_kill_on_a_volume_that_stays_full() {
         let mut instance = Instance::start(24 * MEGABYTE).await;
         instance.silence("before").await;
 
-        // Each of these pauses lets tocsin measure the free space again.
+        // The pauses let tocsin measure the free space again, and free what it can.
         for number in 0..20 {
             instance.fill();
             instance.silence(&number.to_string()).await;
-            if number % 8 == 0 {
-                tokio::time::sleep(std::time::Duration::from_millis(1100)).await;
-            }
+            tokio::time::sleep(std::time::Duration::from_millis(150)).await;
         }
+        let failures = instance.tocsin.metric("tocsin_journal_total", &["event=\"failure\""]).await;
+        assert_eq!(failures, Some(0.0), "{}", instance.tocsin.log());
+
         instance.tocsin.kill().await;
         std::fs::remove_file(instance.file("other")).expect("a removal");
         instance.tocsin.start().await;
