@@ -47,8 +47,12 @@ impl Identity {
         if status.tocsin["notifies"].as_str().is_some_and(|notifies| notifies != "always") {
             return Self::Sidecar;
         }
-        let peers = status.peers.iter().map(|peer| format!("{}@{}", peer.name, peer.address));
-        Self::Alertmanager(peers.collect())
+        Self::Alertmanager(Self::peers(status))
+    }
+
+    /// Two servers are in one cluster if they have one of these in common.
+    pub(crate) fn peers(status: &ReportedStatus) -> BTreeSet<String> {
+        status.peers.iter().map(|peer| format!("{}@{}", peer.name, peer.address)).collect()
     }
 }
 

@@ -9,6 +9,7 @@ use smol_str::SmolStr;
 use crate::engine::{EntryKey, EntryStatus, Plan};
 use crate::model::ReportedStatus;
 use crate::remote::alertmanager::status::{PlanCache, Status};
+use crate::remote::prometheus::Identity;
 
 /// What is known of one discovered Alertmanager.
 #[derive(Debug, Clone, Default)]
@@ -24,7 +25,7 @@ pub(super) struct Replica {
 
 #[derive(Debug)]
 pub(super) struct ReplicaStatus {
-    /// The names in its cluster, including its own.
+    /// The peers of its cluster, including itself.
     peers: BTreeSet<String>,
     /// `None` if its configuration is not understood.
     plan: Option<Arc<Plan>>,
@@ -33,9 +34,8 @@ pub(super) struct ReplicaStatus {
 impl ReplicaStatus {
     /// This compiles a configuration, which can be slow.
     pub(super) fn parse(body: &[u8]) -> Self {
-        let peers = ReportedStatus::decode(body).into_iter().flat_map(|status| status.peers);
         Self {
-            peers: peers.map(|peer| peer.name).collect(),
+            peers: ReportedStatus::decode(body).map(|it| Identity::peers(&it)).unwrap_or_default(),
             plan: Status::parse(body, &mut PlanCache::default()).ok().map(|status| status.plan),
         }
     }

@@ -83,6 +83,40 @@ async fn one_clusters_silence_does_not_mute_the_page_for_another_that_is_down() 
     }
 }
 
+/// The Prometheus operator names each peer after its pod, in every installation of a chart.
+#[tokio::test]
+async fn two_clusters_whose_peers_have_the_same_name_stay_apart() {
+    let cluster = async |address: &'static str, silences: Value| {
+        let peers = json!([{ "name": "alertmanager-main-0", "address": address }]);
+        let status = json!({ "uptime": ago(600), "cluster": { "peers": peers } });
+        MockServer::start(move |request: &RecordedRequest| match request.uri.path() {
+            "/api/v2/status" => ok(status.to_string()),
+            "/api/v2/silences" => ok(silences.to_string()),
+            _ => ok(""),
+        })
+        .await
+    };
+    let mut listed = silence(3600);
+    (listed["id"], listed["updatedAt"]) = (json!("shop"), json!(ago(0)));
+    listed["status"] = json!({ "state": "active" });
+
+    let sink = Sink::start().await;
+    let west = cluster("10.0.0.1:9094", json!([listed])).await;
+    let east = cluster("10.1.0.1:9094", json!([])).await;
+    // This entry is a replica of `west`. Once that is known, the statuses have been compared.
+    let replica = cluster("10.0.0.1:9094", json!([])).await;
+    let start = async |other: &MockServer| {
+        let tocsin = with_local_routes(&[west.address(), other.address()], &sink).start().await;
+        only_silence(&[&tocsin]).await;
+        push(&tocsin, "Down", 3600).await;
+        tocsin
+    };
+    let (apart, together) = (start(&east).await, start(&replica).await);
+    let is_muted = || async { is_silenced(&together, "Down").await.then_some(()) };
+    eventually("one cluster's silence is enough", is_muted).await;
+    assert!(!is_silenced(&apart, "Down").await);
+}
+
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_dead_replica_in_an_entry_of_its_own_causes_no_page() {
