@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::confirmation::{explain_with, forward, notify, of, overdue, set};
 use super::instance::{Instance, Reply, assert_verdict, at, destination, rendered};
-use crate::engine::{Input, Options, Withheld};
+use crate::engine::{DecisionReason, Input, Options, Withheld};
 use crate::history::Search;
 use crate::model::{Alert, ConfirmationState as State, UpstreamMute};
 
@@ -196,7 +196,24 @@ fn a_silence_that_its_copy_takes_over_has_not_ended() {
     tocsin.handle(Input::SilenceExpired(at(10).unix_seconds().to_string().into()));
     tocsin.run_until(at(600));
     let events = tocsin.explain("Disk")["events"].to_string();
-    assert!(events.contains("by ana continues") && !events.contains("Removed"), "{events}");
+    assert_eq!(events.matches("Silence by ana").count(), 1, "{events}");
+    assert!(events.contains("Silence by ana started"), "{events}");
+}
+
+#[test]
+fn the_timeline_does_not_deny_a_page_that_follows_at_once() {
+    let (mut tocsin, _) = backup();
+    tocsin.run_until(at(600));
+    for (seconds_before, is_listed) in [(10, false), (90, true)] {
+        let mut evidence = tocsin.evidence("Disk");
+        let paged_at = evidence.past.notifications[0].flushed_at;
+        evidence.past.decisions.truncate(1);
+        let held = &mut evidence.past.decisions[0];
+        held.at = paged_at - Duration::from_secs(seconds_before);
+        held.reason = DecisionReason::AlreadyNotified;
+        let events = rendered(&evidence)["events"].to_string();
+        assert_eq!(events.contains("Not sent to pager again"), is_listed, "{events}");
+    }
 }
 
 #[test]

@@ -93,7 +93,7 @@ fn add_local_routes(all: &mut Explanation, mut local: Explanation) {
     };
     local.events.retain(|event| !all.events.iter().any(|other| is_same(event, other)));
     all.events.extend(local.events);
-    all.events.sort_by(|one, other| one.at.cmp(&other.at));
+    all.events.sort_by(|one, other| other.at.cmp(&one.at));
 }
 
 fn step_names(path: &[String]) -> Vec<String> {

@@ -1,5 +1,7 @@
 //! Words the engine's reasons for sending or withholding a notification.
 
+use std::time::Duration;
+
 use super::text::{Event, capitalize, event};
 use crate::engine::{DecisionReason as Reason, RouteOptions};
 use crate::history::NotificationRecord;
@@ -69,6 +71,7 @@ pub(super) fn held_events(evidence: &AlertEvidence) -> Vec<Event> {
             Reason::GroupWait | Reason::GroupInterval | Reason::Peers | Reason::Covered => {
                 return None;
             }
+            Reason::AlreadyNotified if is_notified_soon(evidence, held) => return None,
             Reason::AlreadyNotified => format!("Not sent to {receiver} again"),
             _ => format!("Delayed for {receiver}"),
         };
@@ -79,6 +82,16 @@ pub(super) fn held_events(evidence: &AlertEvidence) -> Vec<Event> {
         Some(event(held.at, "held", &text, &capitalize(&detail)))
     });
     events.rev().collect()
+}
+
+/// A line that an alert was not sent again would seem to contradict such a notification.
+fn is_notified_soon(evidence: &AlertEvidence, held: &Held<'_>) -> bool {
+    let soon = held.at..held.at + Duration::from_mins(1);
+    evidence.past.notifications.iter().any(|record| {
+        record.firing
+            && *record.receiver == *held.options.receiver
+            && soon.contains(&record.flushed_at)
+    })
 }
 
 /// Says why a notification had this firing alert. `None` if that is not recorded.

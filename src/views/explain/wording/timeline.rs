@@ -19,9 +19,7 @@ const LATE_RESOLVE: Duration = Duration::from_secs(5);
 pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<response::Event> {
     let mut events = notifications::events(evidence, zone);
     events.extend(forwards::events(evidence));
-    let upstream = evidence.alertmanagers.silences.iter().map(|(_, silence)| silence);
-    let silences: BTreeMap<_, _> =
-        upstream.chain(&evidence.silences).map(|it| (&it.id, it)).collect();
+    let silences: BTreeMap<_, _> = all_silences(evidence).map(|it| (&it.id, it)).collect();
     events.extend(silences.values().flat_map(|silence| silence_events(evidence, silence)));
     events.extend(upstream_events::events(evidence, zone));
     events.extend(reasons::held_events(evidence));
@@ -75,16 +73,25 @@ fn silence_events(evidence: &AlertEvidence, silence: &Silence) -> Vec<Event> {
     } else {
         ("silenced", format!("Silence{by} started"), format!("Silence{by} ended"))
     };
-    let (end, how) = match successor(evidence, silence) {
+    let next = all_silences(evidence).find(|new| continues(new, silence));
+    let (end, how) = match next {
         Some(next) => (format!("Silence{by} continues"), format!("As silence {}", next.id)),
         None if silence.updated_at >= *ends_at => (end, "Removed early".to_owned()),
         None => (end, "Expired".to_owned()),
     };
     let arrived = evidence.firing().map_or(evidence.began, |firing| firing.accepted_at);
     let until = evidence.ended().unwrap_or(evidence.at);
+
+    // One author's silence is one silence, under however many IDs.
+    let is_same = |other: &Silence| other.created_by == *created_by;
+    let has_begun = all_silences(evidence).filter(|other| is_same(other)).any(|other| {
+        (continues(silence, other) || continues(other, silence))
+            && (other.starts_at, &other.id) < (*starts_at, &silence.id)
+    });
+    let has_ended = (arrived..until).contains(ends_at) && !next.is_some_and(is_same);
     let events = [
-        (*starts_at >= arrived).then(|| event(*starts_at, kind, &start, comment)),
-        (arrived..until).contains(ends_at).then(|| event(*ends_at, "ended", &end, &how)),
+        (*starts_at >= arrived && !has_begun).then(|| event(*starts_at, kind, &start, comment)),
+        has_ended.then(|| event(*ends_at, "ended", &end, &how)),
     ];
     let mut events: Vec<Event> = events.into_iter().flatten().collect();
     if !silence.is_acknowledgement() {
@@ -93,15 +100,17 @@ fn silence_events(evidence: &AlertEvidence, silence: &Silence) -> Vec<Event> {
     events
 }
 
-/// A handover or an edit replaces a silence with one that has another ID.
-fn successor<'a>(evidence: &'a AlertEvidence, old: &Silence) -> Option<&'a Silence> {
+fn all_silences(evidence: &AlertEvidence) -> impl Iterator<Item = &Silence> {
     let upstream = evidence.alertmanagers.silences.iter().map(|(_, silence)| silence);
-    upstream.chain(&evidence.silences).map(|silence| &**silence).find(|new| {
-        !old.is_acknowledgement()
-            && !new.is_acknowledgement()
-            && (new.starts_at..new.ends_at).contains(&old.ends_at)
-            && new.matcher_sets == old.matcher_sets
-    })
+    upstream.chain(&evidence.silences).map(|silence| &**silence)
+}
+
+/// A handover or an edit replaces a silence with one that has another ID.
+fn continues(new: &Silence, old: &Silence) -> bool {
+    !old.is_acknowledgement()
+        && !new.is_acknowledgement()
+        && (new.starts_at..new.ends_at).contains(&old.ends_at)
+        && new.matcher_sets == old.matcher_sets
 }
 
 fn end(evidence: &AlertEvidence, firing: &RecordedFiring, at: Timestamp) -> Event {
