@@ -286,6 +286,8 @@ async fn assemble(
             .edits
             .restore(Arc::clone(recovered.delivery().silences().table()), started)
             .await;
+    } else if recovered.delivery().plan().is_some_and(|plan| plan.has_only_local_routes()) {
+        wiring.upstream.edits.restore_local().await;
     }
     let comes_last = wiring.delivery.borrow().comes_last();
     let cluster = ClusterPeer::start(options, comes_last, registry).await?;

@@ -1,5 +1,7 @@
 //! `/api/v2/silences` and `/api/v2/silence/{id}`.
 
+use std::collections::BTreeMap;
+
 use http::{Request, StatusCode};
 use percent_encoding::percent_decode_str;
 use serde::Serialize;
@@ -25,12 +27,23 @@ use crate::net::blocking::run_sized;
 /// most recent first.
 pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Response {
     let Some(view) = daemon.delivery().await else { return response::no_alertmanager_config() };
-    list_from(view, query, mode, clock::now()).await
+    let notes = daemon.change_notes(&view);
+    list_with_notes(view, notes, query, mode, clock::now()).await
 }
 
 /// Builds the same response from a given engine state and time.
 pub async fn list_from(
     view: DeliveryView,
+    query: Option<&str>,
+    mode: MatcherMode,
+    now: Timestamp,
+) -> Response {
+    list_with_notes(view, BTreeMap::new(), query, mode, now).await
+}
+
+async fn list_with_notes(
+    view: DeliveryView,
+    notes: BTreeMap<SmolStr, String>,
     query: Option<&str>,
     mode: MatcherMode,
     now: Timestamp,
@@ -65,14 +78,20 @@ pub async fn list_from(
         return rejection;
     }
     stream::list(silences.into_iter(), move |silence, json| {
-        push_silence(&view, &silence, now, json)
+        push_silence(&view, &silence, notes.get(&silence.id).cloned(), now, json)
     })
 }
 
 /// Appends a silence in Alertmanager's format, with a `warning` if it does not fully apply, and a
-/// `note` if it does not mute the Alertmanagers. Its state cannot say so, because clients reject
-/// unknown states.
-fn push_silence(view: &DeliveryView, silence: &Silence, now: Timestamp, json: &mut Vec<u8>) {
+/// `note` if it does not mute the Alertmanagers or has a `change_note`. Its state cannot say so,
+/// because clients reject unknown states.
+fn push_silence(
+    view: &DeliveryView,
+    silence: &Silence,
+    change_note: Option<String>,
+    now: Timestamp,
+    json: &mut Vec<u8>,
+) {
     #[derive(Serialize)]
     struct Listed {
         #[serde(flatten)]
@@ -82,8 +101,8 @@ fn push_silence(view: &DeliveryView, silence: &Silence, now: Timestamp, json: &m
     }
     let warning = silence.warning(now);
     let note = view.silences().owners().reach(silence).note();
-    let note =
-        note.filter(|_| silence.api_state_at(now) != SilenceState::Expired).map(str::to_owned);
+    let note = note.filter(|_| silence.api_state_at(now) != SilenceState::Expired);
+    let note = change_note.or_else(|| note.map(str::to_owned));
     let silence = GettableSilence { note, ..GettableSilence::new(silence, now) };
     push_json(&Listed { silence, warning }, json);
 }
@@ -129,7 +148,7 @@ pub(crate) async fn post(
 
     let result = daemon.set_silence(silence, caller).await;
     if let Ok(id) = &result
-        && let Some(warning) = daemon.handover_warning(id).await
+        && let Some(warning) = daemon.reach_warning(id).await
     {
         let body = json!({ "silenceID": id.as_str(), "warning": warning });
         return response::json(StatusCode::OK, format!("{body}\n"));
@@ -150,6 +169,9 @@ pub fn set_response(result: Result<SmolStr, SilenceEditError>) -> Response {
             response::json_string(StatusCode::FORBIDDEN, &error.to_string())
         }
         Err(SilenceEditError::Rejected(error)) => {
+            response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
+        }
+        Err(error @ SilenceEditError::Upstream(_)) => {
             response::json_string(StatusCode::BAD_REQUEST, &error.to_string())
         }
         Err(error @ SilenceEditError::Stopping) => {
@@ -185,7 +207,7 @@ pub(crate) async fn get(daemon: &Handle, id: &str) -> Response {
         return rejection;
     }
     let mut json = Vec::new();
-    push_silence(&view, silence, clock::now(), &mut json);
+    push_silence(&view, silence, daemon.change_note(silence), clock::now(), &mut json);
     json.push(b'\n');
     response::json(StatusCode::OK, json)
 }
@@ -200,7 +222,10 @@ pub(crate) async fn delete(daemon: &Handle, id: &str, caller: Caller) -> Respons
         return response::no_alertmanager_config();
     }
     match daemon.expire_silence(SmolStr::new(id), caller).await {
-        Ok(()) => response::empty(StatusCode::OK),
+        Ok(None) => response::empty(StatusCode::OK),
+        Ok(Some(warning)) => {
+            response::json(StatusCode::OK, format!("{}\n", json!({ "warning": warning })))
+        }
         Err(SilenceEditError::Rejected(SilenceError::NotFound)) => {
             response::empty(StatusCode::NOT_FOUND)
         }

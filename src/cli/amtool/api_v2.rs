@@ -225,19 +225,33 @@ impl ApiV2 {
         &self,
         silence: &PostableSilence,
     ) -> Result<String, ApiError> {
+        Ok(self.set_silence(silence).await?.0)
+    }
+
+    /// Also returns tocsin's warning, if the silence does not apply in the Alertmanagers.
+    pub(in crate::cli) async fn set_silence(
+        &self,
+        silence: &PostableSilence,
+    ) -> Result<(String, Option<String>), ApiError> {
         #[derive(serde::Deserialize)]
         struct Created {
             #[serde(rename = "silenceID")]
             id: String,
+            warning: Option<String>,
         }
         let url = self.url(&POST_SILENCES);
         let response = self.send(&POST_SILENCES, url, json(&POST_SILENCES, silence)?).await?;
-        decode(&POST_SILENCES, &response).map(|created: Created| created.id)
+        decode(&POST_SILENCES, &response).map(|created: Created| (created.id, created.warning))
     }
 
-    /// Expires a silence.
-    pub(in crate::cli) async fn delete_silence(&self, id: &str) -> Result<(), ApiError> {
-        self.send(&DELETE_SILENCE, self.silence_url(id), Bytes::new()).await.map(drop)
+    /// Expires a silence. Returns tocsin's warning, if it is still in effect in an Alertmanager.
+    pub(in crate::cli) async fn delete_silence(
+        &self,
+        id: &str,
+    ) -> Result<Option<String>, ApiError> {
+        let response = self.send(&DELETE_SILENCE, self.silence_url(id), Bytes::new()).await?;
+        let body: serde_json::Value = decode(&DELETE_SILENCE, &response).unwrap_or_default();
+        Ok(body["warning"].as_str().map(str::to_owned))
     }
 
     fn url(&self, operation: &Operation) -> Url {

@@ -6,6 +6,7 @@ use anyhow::bail;
 use clap::Args;
 
 use crate::cli::amtool::Amtool;
+use crate::model::printable_line;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Expire {
@@ -23,7 +24,9 @@ impl Expire {
         }
         self.amtool.run(async |client| {
             for id in &self.ids {
-                client.delete_silence(id).await?;
+                if let Some(warning) = client.delete_silence(id).await? {
+                    eprintln!("{}", printable_line(&warning));
+                }
             }
             Ok(ExitCode::SUCCESS)
         })

@@ -9,7 +9,7 @@ use super::end_after;
 use super::show::render;
 use crate::cli::amtool::Amtool;
 use crate::cli::time::parse_api_time;
-use crate::model::{ApiTime, GettableSilence, PostableSilence, printable};
+use crate::model::{ApiTime, GettableSilence, PostableSilence, printable, printable_line};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Update {
@@ -45,8 +45,11 @@ impl Update {
             for id in &self.ids {
                 let mut silence = client.silence(id).await?;
                 self.change(&mut silence)?;
-                silence.id = client.post_silence(&PostableSilence::from(&silence)).await?;
-                updated.push(silence);
+                let (id, warning) = client.set_silence(&PostableSilence::from(&silence)).await?;
+                if let Some(warning) = warning {
+                    eprintln!("{}", printable_line(&warning));
+                }
+                updated.push(GettableSilence { id, note: None, ..silence });
             }
             if self.quiet {
                 updated.iter().for_each(|silence| println!("{}", printable(&silence.id)));

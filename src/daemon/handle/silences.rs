@@ -1,6 +1,7 @@
 //! Creating, updating and expiring silences.
 
 use std::collections::BTreeMap;
+use std::slice::from_ref;
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -9,10 +10,12 @@ use tokio::sync::Semaphore;
 
 use super::Handle;
 use crate::daemon::actor::mailbox::SilenceResult;
-use crate::daemon::backup::alertmanagers::{Caller, UpstreamSilences};
+use crate::daemon::backup::alertmanagers::{
+    Caller, ChangeNotes, ChangeStatus, FreshCopies, UpstreamSilences,
+};
 use crate::daemon::clock;
 use crate::engine::{DeliveryActivity, DeliveryView, SilenceError, SilenceOrigin, SilenceReach};
-use crate::model::{Silence, SilenceState, printable_line};
+use crate::model::{LabelSet, Silence, SilenceState, printable_line, relabel_for_entry};
 use crate::net::blocking::run_blocking;
 
 /// How many silences [`Handle::silence_warnings`] names.
@@ -23,6 +26,14 @@ const HANDED_OVER: &str = "tocsin hands this silence over to Alertmanager, where
 const WITHHELD: &str = "tocsin cannot identify this client, so it does not hand this silence over \
     with its credentials, and Alertmanager still pages. Create the silence there, use tocsin's Unix \
     socket, or require a login with --web.config.file.";
+const WAITING: &str =
+    "This applies to tocsin's own routes, and is waiting for its handover to Alertmanager.";
+const ONLY_LOCAL_ROUTES: &str =
+    "This mutes only tocsin's local routes. To stop Alertmanager too, add a silence there.";
+const ONLY_OWN_ROUTES: &str =
+    "This mutes only tocsin's own routes. To stop Alertmanager too, add a silence there.";
+const LOCAL_CHANGE: &str = "This change applies only to tocsin's local routes, and only until \
+    Alertmanager can be read again. To change Alertmanager's silence, do so there.";
 
 /// Why a silence was not created, updated or expired.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -30,6 +41,9 @@ pub enum SilenceEditError {
     /// The engine rejected the change.
     #[error(transparent)]
     Rejected(#[from] SilenceError),
+    /// With the Alertmanager's reason.
+    #[error("Alertmanager rejected the change, so the silence stays as it was ({0})")]
+    Upstream(String),
     /// Nothing was changed, because the daemon is shutting down.
     #[error("tocsin is shutting down")]
     Stopping,
@@ -55,7 +69,8 @@ impl Handle {
         silence: Silence,
         caller: Caller,
     ) -> Result<SmolStr, SilenceEditError> {
-        self.refresh_silence(&silence.id).await;
+        let fresh = self.refresh_silence(&silence.id).await;
+        let changed = self.live_versions(&silence.id).await;
         if !silence.id.is_empty()
             && let Some(view) = self.engine.delivery().await
             && view.silences().get(&silence.id).is_some_and(|old| self.is_read_only(&view, old))
@@ -72,28 +87,81 @@ impl Handle {
             silence
         });
         let silence = compiled.await.map_err(|_stopping| SilenceEditError::Stopping)?;
-        self.await_durable(self.engine.set_silence(silence, caller).await).await
+        let id = self.await_durable(self.engine.set_silence(silence, caller).await).await?;
+        // An edit changes one version.
+        self.send_change(changed.get(..1).unwrap_or_default(), fresh).await?;
+        Ok(id)
     }
 
     /// Expires a silence and waits until the change is durable. Expiring it twice is not an error.
-    /// The copy of an Alertmanager's silence is rejected while that Alertmanager works.
+    /// The copy of an Alertmanager's silence is rejected while that Alertmanager works. Returns a
+    /// warning if the silence is still in effect there.
     pub async fn expire_silence(
         &self,
         id: SmolStr,
         caller: Caller,
-    ) -> Result<(), SilenceEditError> {
+    ) -> Result<Option<&'static str>, SilenceEditError> {
         if let Some(view) = self.engine.delivery().await
             && view.silences().get(&id).is_some_and(|silence| self.belongs_upstream(&view, silence))
         {
             return Err(SilenceError::Copied.into());
         }
-        self.await_durable(self.engine.expire_silence(id, caller).await).await.map(|_id| ())
+
+        let fresh = self.refresh_silence(&id).await;
+        let changed = self.live_versions(&id).await;
+        self.await_durable(self.engine.expire_silence(id, caller).await).await?;
+        Ok(match self.send_change(&changed, fresh).await? {
+            ChangeStatus::Pending | ChangeStatus::InFlight => Some(WAITING),
+            ChangeStatus::Local => Some(LOCAL_CHANGE),
+            ChangeStatus::Done | ChangeStatus::Rejected(_) => None,
+        })
+    }
+
+    /// The IDs under which a silence is unexpired: those of its copies, if it has any.
+    async fn live_versions(&self, id: &str) -> Vec<SmolStr> {
+        let Some(view) = self.engine.delivery().await else { return Vec::new() };
+        let (table, now) = (view.silences(), clock::now());
+        let mut ids = table.owners().lineage.since(id);
+        ids.retain(|id| table.get(id).is_some_and(|it| it.state_at(now) != SilenceState::Expired));
+        let (copies, own): (Vec<_>, _) =
+            ids.into_iter().partition(|id| table.owners().origin(id).is_copy());
+        if copies.is_empty() { own } else { copies }
+    }
+
+    async fn send_change(
+        &self,
+        ids: &[SmolStr],
+        fresh: FreshCopies,
+    ) -> Result<ChangeStatus, SilenceEditError> {
+        match self.upstream.send_change(ids, fresh).await {
+            ChangeStatus::Rejected(reason) => Err(SilenceEditError::Upstream(reason)),
+            status => Ok(status),
+        }
     }
 
     /// With a backup, brings tocsin's copy of a silence up to date.
-    pub(crate) async fn refresh_silence(&self, id: &str) {
-        if !id.is_empty() {
-            self.upstream.refresh_silence(id).await;
+    pub(crate) async fn refresh_silence(&self, id: &str) -> FreshCopies {
+        if id.is_empty() { FreshCopies::default() } else { self.upstream.refresh_silence(id).await }
+    }
+
+    /// Says that a change to this silence is local, or why an Alertmanager has rejected it.
+    pub(crate) fn change_note(&self, silence: &Silence) -> Option<String> {
+        self.upstream.change_note(silence, clock::now())
+    }
+
+    /// The same for all silences.
+    pub(crate) fn change_notes(&self, view: &DeliveryView) -> ChangeNotes {
+        self.upstream.change_notes(view.silences(), clock::now())
+    }
+
+    /// Returns a function that gives an alert's labels at each entry that relabels and receives it.
+    pub(crate) fn relabeling(&self) -> impl Fn(&LabelSet) -> Vec<LabelSet> + Send + use<> {
+        let config = Arc::clone(&self.prepared.borrow().config);
+        move |labels| {
+            let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
+            let all = entries.map(|entry| entry.alert_relabel_configs.rules());
+            let relabeling = all.clone().filter(|rules| !rules.is_empty());
+            relabeling.filter_map(|rules| relabel_for_entry(rules, all.clone(), labels)).collect()
         }
     }
 
@@ -105,11 +173,19 @@ impl Handle {
         Some(if is_withheld { WITHHELD } else { HANDED_OVER })
     }
 
-    /// Says why, if a silence is withheld from an Alertmanager.
-    pub(crate) async fn handover_warning(&self, id: &str) -> Option<&'static str> {
+    /// Says so if a silence that has just been set does not mute the Alertmanagers.
+    pub(crate) async fn reach_warning(&self, id: &SmolStr) -> Option<&'static str> {
         let view = self.engine.delivery().await?;
-        let reach = view.silences().owners().reach(view.silences().get(id)?);
-        (reach == SilenceReach::Withheld).then_some(WITHHELD)
+        match view.silences().owners().reach(view.silences().get(id)?) {
+            SilenceReach::Complete => None,
+            SilenceReach::LocalRoutes => match self.upstream.change_status(from_ref(id)) {
+                ChangeStatus::Local => Some(LOCAL_CHANGE),
+                _ => Some(ONLY_LOCAL_ROUTES),
+            },
+            SilenceReach::LocalRoutesAndBackup => Some(ONLY_OWN_ROUTES),
+            SilenceReach::Waiting => Some(WAITING),
+            SilenceReach::Withheld => Some(WITHHELD),
+        }
     }
 
     /// Returns true if only an Alertmanager can edit the silence. Without a backup, the Alertmanagers
@@ -196,7 +272,7 @@ impl Handle {
         if let Some(position) = result.position {
             self.journal.durable(position).await;
         }
-        self.upstream.edits.save().await;
+        self.upstream.edits.save_new().await;
         Ok(result.id?)
     }
 }

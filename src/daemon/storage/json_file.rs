@@ -1,12 +1,12 @@
 //! The small JSON files in the data directory. tocsin runs without them if the disk fails or hangs.
 
 use std::fs;
-use std::io::{self, BufReader, ErrorKind, Read as _};
+use std::io::{self, BufReader, ErrorKind, Read as _, Write as _};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize as _, Serialize};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
@@ -37,11 +37,34 @@ impl JsonFile {
         &self,
         consequence: &str,
     ) -> Option<T> {
+        self.read(consequence, serde_json::from_reader).await
+    }
+
+    /// Like [`Self::load`] for a list, with the values that were appended to it. A crash may have
+    /// torn the last of those, which is then left out.
+    pub(crate) async fn load_list<T: DeserializeOwned + Send + 'static>(
+        &self,
+        consequence: &str,
+    ) -> Option<Vec<T>> {
+        let parse = |file| {
+            let mut values = serde_json::Deserializer::from_reader(file);
+            let mut list = Vec::<T>::deserialize(&mut values)?;
+            list.extend(values.into_iter::<T>().map_while(Result::ok));
+            Ok(list)
+        };
+        self.read(consequence, parse).await
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        consequence: &str,
+        parse: impl FnOnce(BufReader<io::Take<fs::File>>) -> serde_json::Result<T> + Send + 'static,
+    ) -> Option<T> {
         let read = async {
             let path = self.path.clone();
             let read = spawn_blocking(move || {
                 let file = BufReader::new(fs::File::open(path)?.take(MAX_FILE_BYTES));
-                io::Result::Ok(serde_json::from_reader(file)?)
+                io::Result::Ok(parse(file)?)
             });
             tokio::time::timeout(DISK_TIMEOUT, read).await??
         };
@@ -61,6 +84,21 @@ impl JsonFile {
         let path = self.path.clone();
         let bytes = serde_json::to_vec(value);
         async { spawn_blocking(move || replace_file(&path, &bytes?)).await? }
+    }
+
+    /// Adds a line for each value to a file that exists. Otherwise like [`Self::save`].
+    pub(crate) fn append<T: Serialize>(
+        &self,
+        values: &[T],
+    ) -> impl Future<Output = io::Result<()>> + use<T> {
+        let path = self.path.clone();
+        let lines: Result<Vec<_>, _> = values.iter().map(serde_json::to_string).collect();
+        let append = move || {
+            let mut file = fs::File::options().append(true).open(path)?;
+            file.write_all(format!("\n{}", lines?.join("\n")).as_bytes())?;
+            file.sync_data()
+        };
+        async { spawn_blocking(append).await? }
     }
 
     /// Saves each change, until the sender is dropped.

@@ -75,6 +75,7 @@ impl SilenceReach {
 }
 
 /// Which silence continues which. A handover changes a silence's ID, and so do most edits.
+/// If Alertmanager updates its silence in place, the links lead back to that silence's ID.
 ///
 /// An Alertmanager in tocsin's own cluster lists a handover under tocsin's ID. Such a silence is its
 /// own successor.
@@ -87,7 +88,7 @@ pub(crate) struct Lineage {
 
 impl Lineage {
     /// Returns true if the link is new.
-    pub(super) fn link(&mut self, new: SmolStr, old: SmolStr) -> bool {
+    pub(crate) fn link(&mut self, new: SmolStr, old: SmolStr) -> bool {
         if new != old {
             self.predecessors.entry(new.clone()).or_insert_with(|| old.clone());
         }

@@ -79,11 +79,18 @@ impl SilenceTable {
     }
 
     /// The silence as it is now, under whichever ID: the first of its versions that has not
-    /// expired, or else the last.
+    /// expired, or else the one that ended last. A handover that was taken over does not count.
     pub(crate) fn current(&self, id: &str, now: Timestamp) -> Option<&Arc<Silence>> {
-        let ids = self.owners.lineage.since(id);
-        let mut all = ids.iter().filter_map(|id| self.get(id));
-        all.clone().find(|it| it.state_at(now) != SilenceState::Expired).or_else(|| all.next_back())
+        let lineage = &self.owners.lineage;
+        let ids = lineage.since(id);
+        let all = ids.iter().filter_map(|id| self.get(id));
+        let is_final = |it: &&Arc<Silence>| {
+            !self.owners.origin(&it.id).is_handover()
+                || lineage.successors(&it.id).all(|new| *new == it.id || self.get(new).is_none())
+        };
+        // An update in place leads back to an earlier ID, so the order of `ids` cannot decide.
+        let last = || all.clone().filter(is_final).max_by_key(|&it| (it.ends_at, &it.id));
+        all.clone().find(|it| it.state_at(now) != SilenceState::Expired).or_else(last)
     }
 
     /// Returns true if no Alertmanager would page for an alert that only these `silences` match.

@@ -16,7 +16,7 @@ use crate::config::{Config, Coordinator, parse_url};
 use crate::forward::{PeerInfo, TOCSIN_PATH};
 use crate::model::{
     AlertStatus, Destination, GettableAlert, GettableSilence, LabelSet, MatchType, PostableSilence,
-    SilenceMatcher, base_url,
+    SilenceMatcher, base_url, printable_line,
 };
 use crate::net::blocking::run_sized;
 use crate::net::{ClientOptions, HttpClient, NetError, Request, Response};
@@ -91,13 +91,31 @@ pub(crate) struct SuppressedAlert {
     pub(crate) status: AlertStatus,
 }
 
-/// Why a silence was not created.
-#[derive(Debug)]
-pub(crate) enum CreateError {
+/// Why a silence was not created, updated or expired.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ChangeError {
     /// The Alertmanager, or a proxy, did not accept the request.
+    #[error("{0}")]
     Rejected(String),
-    /// The Alertmanager may have processed the request, or may still do so.
+    /// The Alertmanager may have processed the request, or may still do so, or may accept a retry.
+    #[error("{0}")]
     Unknown(String),
+}
+
+impl ChangeError {
+    fn of(response: &Response) -> Self {
+        // Alertmanager gives its reason as a JSON string.
+        let text = serde_json::from_slice(&response.body)
+            .unwrap_or_else(|_| String::from_utf8_lossy(&response.body).into_owned());
+        let text = String::from_iter(text.trim().chars().take(MAX_ERROR_CHARS));
+        let error = format!("{}: {}", response.status_text(), printable_line(&text));
+        match response.status {
+            StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => Self::Unknown(error),
+            // A proxy can fail after it has passed the request on.
+            status if status.is_server_error() => Self::Unknown(error),
+            _ => Self::Rejected(error),
+        }
+    }
 }
 
 impl Client {
@@ -107,19 +125,22 @@ impl Client {
 
     pub(crate) async fn silences(&self) -> Result<Listing, String> {
         let (silences, tocsin) = self.get(self.endpoint(&["silences"])?).await?;
-        Ok(Listing {
-            silences,
-            notifies: tocsin.is_none_or(|tocsin| tocsin.notifies(&self.own_id)),
-        })
+        Ok(self.listing(silences, tocsin))
     }
 
-    pub(crate) async fn silence(&self, id: &str) -> Result<GettableSilence, String> {
-        let (silence, _) = self.get::<GettableSilence>(self.endpoint(&["silence", id])?).await?;
+    /// A listing of only this silence.
+    pub(crate) async fn silence(&self, id: &str) -> Result<Listing, String> {
+        let (silence, tocsin) =
+            self.get::<GettableSilence>(self.endpoint(&["silence", id])?).await?;
         if silence.id == id {
-            Ok(silence)
+            Ok(self.listing(vec![silence], tocsin))
         } else {
             Err("the response is another silence".to_owned())
         }
+    }
+
+    fn listing(&self, silences: Vec<GettableSilence>, tocsin: Option<PeerInfo>) -> Listing {
+        Listing { silences, notifies: tocsin.is_none_or(|tocsin| tocsin.notifies(&self.own_id)) }
     }
 
     /// Only for the daemon's `StatusReader`, which shares the response.
@@ -149,43 +170,34 @@ impl Client {
         Ok(self.get(url).await?.0)
     }
 
-    /// Creates a copy of a silence. Returns the ID that the Alertmanager has chosen.
-    pub(crate) async fn create_silence(
+    /// Creates a silence, or updates the one with its ID. Returns the ID of the result.
+    pub(crate) async fn post_silence(
         &self,
-        silence: &GettableSilence,
-    ) -> Result<SmolStr, CreateError> {
-        let url = self.endpoint(&["silences"]).map_err(CreateError::Rejected)?;
-        let body =
-            serde_json::to_vec(&PostableSilence { id: None, ..PostableSilence::from(silence) });
+        silence: &PostableSilence,
+    ) -> Result<SmolStr, ChangeError> {
+        let url = self.endpoint(&["silences"]).map_err(ChangeError::Rejected)?;
+        let body = serde_json::to_vec(silence);
         let mut request = Request::new(Method::POST, url, self.timeout);
         request.headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        request.body = body.map_err(|error| CreateError::Rejected(error.to_string()))?.into();
+        request.body = body.map_err(|error| ChangeError::Rejected(error.to_string()))?.into();
 
-        let response = self
-            .http
-            .send(request)
-            .await
-            .map_err(|error| CreateError::Unknown(error.to_string()))?;
-        let body: serde_json::Value = serde_json::from_slice(&response.body).unwrap_or_default();
-        if let Some(id) = body["silenceID"].as_str() {
-            return Ok(id.into());
+        let response = self.send_change(request).await?;
+        // It has lost the silence since it listed it, so the next attempt creates one.
+        if silence.id.is_some() && response.status == StatusCode::NOT_FOUND {
+            return Err(ChangeError::Unknown(response.status_text()));
         }
-
-        let text: String =
-            String::from_utf8_lossy(&response.body).trim().chars().take(MAX_ERROR_CHARS).collect();
-        let error = format!("{}: {text}", response.status_text());
-        // After a 5xx, the silence may exist: a proxy can fail after it has passed the request on.
-        Err(if response.status.is_server_error() {
-            CreateError::Unknown(error)
-        } else {
-            CreateError::Rejected(error)
-        })
+        let body: serde_json::Value = serde_json::from_slice(&response.body).unwrap_or_default();
+        body["silenceID"].as_str().map(SmolStr::new).ok_or_else(|| ChangeError::of(&response))
     }
 
-    pub(crate) async fn expire_silence(&self, id: &str) -> Result<(), String> {
-        let request = Request::new(Method::DELETE, self.endpoint(&["silence", id])?, self.timeout);
-        let response = self.http.send(request).await.map_err(|error| error.to_string())?;
-        if response.status.is_success() { Ok(()) } else { Err(response.status_text()) }
+    pub(crate) async fn expire_silence(&self, id: &str) -> Result<(), ChangeError> {
+        let url = self.endpoint(&["silence", id]).map_err(ChangeError::Rejected)?;
+        let response = self.send_change(Request::new(Method::DELETE, url, self.timeout)).await?;
+        if response.status.is_success() { Ok(()) } else { Err(ChangeError::of(&response)) }
+    }
+
+    async fn send_change(&self, request: Request) -> Result<Response, ChangeError> {
+        self.http.send(request).await.map_err(|error| ChangeError::Unknown(error.to_string()))
     }
 
     /// The undecoded response to a `GET` below `/api/v2`. An alert must match all `filters`.

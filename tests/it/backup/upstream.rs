@@ -1,6 +1,7 @@
 //! Forwarding and silences against Alertmanagers that fail or return.
 
 mod agreement;
+mod changes;
 mod entries;
 mod handover;
 mod origins;

@@ -1,6 +1,7 @@
 //! Creates, updates and expires silences, and notes the edits that a backup must hand over.
 
 use std::collections::BTreeSet;
+use std::slice::from_ref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use smol_str::SmolStr;
 
 use super::EngineTask;
 use crate::daemon::actor::mailbox::SilenceResult;
-use crate::daemon::backup::alertmanagers::{self, Caller};
+use crate::daemon::backup::alertmanagers::{self, Caller, ChangeStatus};
 use crate::daemon::telemetry::notices;
 use crate::engine::{DeliveryInput, Input, SilenceError, SilenceNote, SilenceOrigin, SilenceTable};
 use crate::model::{Silence, SilenceState, Timestamp};
@@ -38,13 +39,13 @@ impl EngineTask {
             old.is_some() && self.is_shared_upstream(&silence.id)
         };
         let mut new_id = SmolStr::new(uuid::Uuid::new_v4().to_string());
-        if is_handed_over {
-            // An edit creates a new silence, because the old one may expire upstream before the
-            // handover.
+        let is_local = old.as_ref().is_some_and(|old| self.is_local_change(old, now));
+        // Until the Alertmanager has an edit, a new silence stands in for the copy.
+        if is_handed_over || is_local {
             silence.id = SmolStr::default();
-            if !silence.is_acknowledgement() {
-                new_id = alertmanagers::new_silence_id(caller);
-            }
+        }
+        if is_handed_over && !silence.is_acknowledgement() {
+            new_id = alertmanagers::new_silence_id(caller);
         }
         let mut result = self.change_silence(now, Input::SilenceSet { silence, new_id }, message);
         let Some(new) = result.id.as_ref().ok().and_then(|id| self.silence(id)) else {
@@ -61,8 +62,12 @@ impl EngineTask {
         }
         if is_handed_over {
             self.deps.upstream.edits.record(old.as_deref(), Some(&new), caller, now);
-            inputs.extend(old.iter().flat_map(|old| self.supersede(old, &new, now)));
+            inputs.extend(old.iter().flat_map(|old| self.inherit_owners(old, &new)));
+        } else if let Some(old) = old.as_ref().filter(|_| is_local) {
+            self.deps.upstream.edits.record_local(old, Some(&new), now);
         }
+        let replaced = old.filter(|_| is_handed_over || is_local);
+        inputs.extend(replaced.and_then(|old| self.supersede(&old, now)));
         for input in inputs {
             let position = self.change_silence(now, Input::Delivery(input), message).position;
             result.position = position.or(result.position);
@@ -70,29 +75,26 @@ impl EngineTask {
         result
     }
 
-    /// The inputs that make a handover take the place of `old`.
-    fn supersede(&self, old: &Silence, new: &Silence, now: Timestamp) -> Vec<DeliveryInput> {
-        let mut inputs = Vec::new();
-        // An edit that keeps the matchers keeps the silence with its entries, also those that have
-        // already taken it over.
+    /// An edit that keeps the matchers keeps the silence with its entries, also those that have
+    /// already taken it over.
+    fn inherit_owners(&self, old: &Silence, new: &Silence) -> Option<DeliveryInput> {
         let owners = self.silences().owners();
         let entries =
             BTreeSet::from_iter(owners.lineage.since(&old.id).iter().flat_map(|id| owners.of(id)));
-        if new.matcher_sets == old.matcher_sets
+        let inherits = new.matcher_sets == old.matcher_sets
             && !new.is_acknowledgement()
             && !entries.is_empty()
-            && entries != owners.entries()
-        {
-            inputs.push(DeliveryInput::SilenceOwners(vec![(new.id.clone(), entries)]));
-        }
+            && entries != owners.entries();
+        inherits.then(|| DeliveryInput::SilenceOwners(vec![(new.id.clone(), entries)]))
+    }
 
-        if old.state_at(now) != SilenceState::Expired {
-            let plan = self.deps.engine.delivery().plan();
-            let expires_at = now + plan.map_or(Duration::ZERO, |plan| plan.options().retention);
-            let silence = Box::new(alertmanagers::superseded(old, now));
-            inputs.push(DeliveryInput::PeerSilence { silence, expires_at });
-        }
-        inputs
+    /// The input that ends `old` in tocsin, unless it has ended.
+    fn supersede(&self, old: &Silence, now: Timestamp) -> Option<DeliveryInput> {
+        let plan = self.deps.engine.delivery().plan();
+        let expires_at = now + plan.map_or(Duration::ZERO, |plan| plan.options().retention);
+        let silence = Box::new(alertmanagers::superseded(old, now));
+        let is_live = old.state_at(now) != SilenceState::Expired;
+        is_live.then_some(DeliveryInput::PeerSilence { silence, expires_at })
     }
 
     /// Expires a silence. With a backup, that includes what it has become since, such as the copies
@@ -119,6 +121,8 @@ impl EngineTask {
                 old.as_ref().is_some_and(|old| old.state_at(now) != SilenceState::Expired);
             if self.is_shared_upstream(&id) {
                 self.deps.upstream.edits.record(old.as_deref(), None, caller, now);
+            } else if let Some(old) = old.filter(|old| is_live && self.is_local_change(old, now)) {
+                self.deps.upstream.edits.record_local(&old, None, now);
             }
             if is_live || result.id.is_err() {
                 let expired = self.change_silence(now, Input::SilenceExpired(id), "expire silence");
@@ -139,6 +143,16 @@ impl EngineTask {
     /// Returns true if the Alertmanagers must learn of a change to this silence.
     fn is_shared_upstream(&self, id: &str) -> bool {
         self.hands_over_silences() && self.silences().owners().origin(id) != SilenceOrigin::Local
+    }
+
+    /// Returns true for a copy that its Alertmanager may still have in effect, and whose changes
+    /// stay in tocsin.
+    fn is_local_change(&self, old: &Silence, now: Timestamp) -> bool {
+        let plan = self.deps.engine.delivery().plan();
+        plan.is_some_and(|plan| plan.has_only_local_routes())
+            && self.silences().owners().origin(&old.id).is_copy()
+            && (old.state_at(now) != SilenceState::Expired
+                || self.deps.upstream.change_status(from_ref(&old.id)) == ChangeStatus::Local)
     }
 
     fn silences(&self) -> &SilenceTable {

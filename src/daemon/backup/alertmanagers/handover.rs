@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Upstream;
-use super::handover_plan::Target;
+use super::handover_plan::{Coverage, Handover, Plan, Post, Request, Standing, Target};
 use crate::daemon::clock;
 use crate::engine::{DeliveryView, EntryKey, Input, SilenceNote};
 use crate::model::{Destination, GettableSilence, SilenceState, Timestamp};
 use crate::remote::alertmanager::Client;
-use crate::remote::alertmanager::client::{CreateError, Listing};
+use crate::remote::alertmanager::client::{ChangeError, Listing};
 
 /// The longest that alerts wait for a handover.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -52,51 +52,14 @@ impl Upstream {
             return false;
         }
         self.restore_lost(client, &listing.silences).await;
-        let Some(view) = self.engine.delivery().await else { return false };
-        let Some(entry) = view.silences().owners().entry(client.set) else { return false };
-
-        let now = clock::now();
-        let wanted = self.wanted_by(client, &view).await;
-        let is_wanted = |id: &str| wanted.contains(id);
         self.edits.change(|edits| edits.adopt_expiries(&listing.silences));
-        let lineage = &view.silences().owners().lineage;
-        let target = Target { url: &client.url, has_credentials: entry.has_credentials, lineage };
-        let mut plan = self.edits.lock().plan(target, &listing.silences, is_wanted, now);
+        self.match_edits().await;
+        let Some((mut plan, entry)) = self.plan(client, &listing.silences, Coverage::All).await
+        else {
+            return false;
+        };
 
-        let mut errors = Vec::new();
-        for silence in &plan.create {
-            if !self.create(client, entry.owner, silence, &mut errors).await {
-                // The silence that it replaces stays until the replacement is certain.
-                plan.expire.clear();
-                plan.is_waiting = true;
-                break;
-            }
-        }
-
-        for id in &plan.expire {
-            match client.expire_silence(id).await {
-                Ok(()) => {
-                    tracing::info!(
-                        component = "silences",
-                        alertmanager = %client.url,
-                        silence = id,
-                        "Expired a silence at the Alertmanager"
-                    )
-                }
-                Err(err) => {
-                    let url = &client.url;
-                    errors
-                        .push(format!("{id}: cannot be expired at {url} ({err}); expire it there"));
-                    self.warn(
-                        client,
-                        id,
-                        &err,
-                        "Cannot expire a silence at the Alertmanager; expire it there",
-                    );
-                }
-            }
-        }
-
+        let errors = self.send(client, entry, &mut plan).await;
         // Waiting for a copy does not show that the last failure is over.
         if !(errors.is_empty() && plan.is_waiting) {
             self.handover_errors().insert(Arc::clone(&client.url), errors);
@@ -104,67 +67,155 @@ impl Upstream {
         plan.is_waiting
     }
 
-    /// The IDs of tocsin's live silences that an Alertmanager is to get.
-    async fn wanted_by(&self, client: &Client, view: &DeliveryView) -> BTreeSet<String> {
-        self.match_edits(view).await;
-        let owners = view.silences().owners();
-        let Some(entry) = owners.entry(client.set) else { return BTreeSet::new() };
-        let (edits, now) = (self.edits.lock(), clock::now());
-        let is_wanted = |id: &str| {
-            is_live(view, id, now) && edits.targets(id, owners.of(id)).contains(&entry.owner)
-        };
-        edits.created(is_wanted).into_iter().collect()
+    /// The requests that a listing calls for, and the Alertmanager's entry.
+    pub(super) async fn plan(
+        &self,
+        client: &Client,
+        listed: &[GettableSilence],
+        coverage: Coverage,
+    ) -> Option<(Plan, EntryKey)> {
+        let (view, now) = (self.engine.delivery().await?, clock::now());
+        let (target, entry) = target(client, &view)?;
+        let mut plan = Plan::default();
+        self.edits.change(|edits| {
+            let standing = |edits: &Handover, id: &str| standing(edits, &view, entry, id, now);
+            plan = edits.plan(target, (listed, coverage), &standing, now);
+            plan.post.iter().any(|post| post.replaces.is_some())
+        });
+        Some((plan, entry))
+    }
+
+    /// Sends a plan's requests. Returns a line for each that has failed.
+    pub(super) async fn send(
+        &self,
+        client: &Client,
+        entry: EntryKey,
+        plan: &mut Plan,
+    ) -> Vec<String> {
+        let replaces = std::mem::take(&mut plan.found);
+        self.note(SilenceNote { replaces, ..SilenceNote::default() }).await;
+
+        let (mut errors, mut is_uncertain) = (Vec::new(), false);
+        for post in &plan.post {
+            let Err(error) = self.post(client, entry, post).await else { continue };
+            errors.push(not_handed_over(client, &post.original, &error.to_string()));
+            if matches!(error, ChangeError::Unknown(_)) {
+                is_uncertain = true;
+                break;
+            }
+        }
+        for theirs in plan.expire.values().filter(|_| !is_uncertain) {
+            if let Err(err) = self.expire(client, theirs).await {
+                let (id, url) = (&theirs.id, &client.url);
+                errors.push(format!("{id}: cannot be expired at {url} ({err}); expire it there"));
+            }
+        }
+
+        plan.is_waiting |= is_uncertain;
+        plan.changed().for_each(|id| self.edits.lock().set_request(id, Request::Pending));
+        errors
     }
 
     /// Notes the handovers that fail because an Alertmanager's silences cannot be listed.
     pub(super) async fn note_unreachable(&self, client: &Client, err: &str) {
         self.edits.change(|edits| edits.note_gone(|url| *url == *client.url, clock::now()));
+        self.match_edits().await;
         let Some(view) = self.engine.delivery().await else { return };
-        let wanted = self.wanted_by(client, &view).await;
+        let Some((_, entry)) = target(client, &view) else { return };
+        let (edits, now) = (self.edits.lock(), clock::now());
+        let wanted =
+            edits.created(|id| standing(&edits, &view, entry, id, now) == Standing::Wanted);
         let errors = wanted.iter().map(|id| not_handed_over(client, id, err)).collect();
         self.handover_errors().insert(Arc::clone(&client.url), errors);
     }
 
-    /// Returns false if it is unknown whether the Alertmanager created the silence.
-    async fn create(
-        &self,
-        client: &Client,
-        entry: EntryKey,
-        silence: &GettableSilence,
-        errors: &mut Vec<String>,
-    ) -> bool {
-        let error = match client.create_silence(silence).await {
+    async fn post(&self, client: &Client, entry: EntryKey, post: &Post) -> Result<(), ChangeError> {
+        let original = post.original.as_str();
+        let error = match client.post_silence(&post.body).await {
             Ok(id) => {
                 tracing::info!(
                     component = "silences",
                     alertmanager = %client.url,
-                    silence = silence.id,
-                    comment = silence.comment,
+                    silence = original,
+                    comment = post.body.comment.as_deref(),
                     "Handed a silence over to the Alertmanager"
                 );
                 // A user may edit the copy beyond recognition before the next poll.
-                let (listed, replaces) =
-                    (vec![(id.clone(), entry)], vec![(id, silence.id.as_str().into())]);
+                let listed = vec![(id.clone(), entry)];
+                let replaces = vec![(id, original.into())];
                 self.note(SilenceNote { listed, replaces, ..SilenceNote::default() }).await;
-                return true;
+                if let Some(theirs) = &post.replaces {
+                    self.edits.lock().set_request(&theirs.id, Request::Accepted);
+                }
+                return Ok(());
             }
             Err(error) => error,
         };
 
-        let (CreateError::Rejected(err) | CreateError::Unknown(err)) = &error;
-        errors.push(not_handed_over(client, &silence.id, err));
-        self.warn(
-            client,
-            &silence.id,
-            err,
-            "Cannot hand a silence over to the Alertmanager; create it there",
-        );
-
-        let is_rejected = matches!(error, CreateError::Rejected(_));
-        if is_rejected {
-            self.edits.lock().rejected(&client.url, &silence.id);
+        match (&error, &post.replaces) {
+            (ChangeError::Rejected(reason), Some(theirs)) => {
+                self.withdraw(client, theirs, Some(original), reason).await;
+                return Err(error);
+            }
+            (ChangeError::Rejected(reason), None) => {
+                self.edits.lock().rejected(&client.url, original, reason);
+            }
+            (ChangeError::Unknown(_), _) => {}
         }
-        is_rejected
+        let message = "Cannot hand a silence over to the Alertmanager; create it there";
+        self.warn(client, original, &error.to_string(), message);
+        Err(error)
+    }
+
+    async fn expire(&self, client: &Client, theirs: &GettableSilence) -> Result<(), ChangeError> {
+        let Err(error) = client.expire_silence(&theirs.id).await else {
+            tracing::info!(
+                component = "silences",
+                alertmanager = %client.url,
+                silence = theirs.id,
+                "Expired a silence at the Alertmanager"
+            );
+            self.edits.lock().set_request(&theirs.id, Request::Accepted);
+            return Ok(());
+        };
+
+        if let ChangeError::Rejected(reason) = &error {
+            self.withdraw(client, theirs, None, reason).await;
+        }
+        let message = "Cannot expire a silence at the Alertmanager; expire it there";
+        self.warn(client, &theirs.id, &error.to_string(), message);
+        Err(error)
+    }
+
+    /// Undoes a change to `theirs` that its Alertmanager has rejected. `replacement` is the ID of
+    /// the silence that was to take its place.
+    async fn withdraw(
+        &self,
+        client: &Client,
+        theirs: &GettableSilence,
+        replacement: Option<&str>,
+        reason: &str,
+    ) {
+        let Some(view) = self.engine.delivery().await else { return };
+        let Some((target, entry)) = target(client, &view) else { return };
+        let mut kept = None;
+        if !self.edits.change(|edits| {
+            kept = edits.withdraw(target, theirs, reason);
+            kept.is_some()
+        }) {
+            return;
+        }
+        // Without the rejection, a replacement that has ended would expire `theirs` after a crash.
+        self.edits.save().await;
+
+        if let Some(kept) = kept {
+            self.restore_copy(kept, &view).await;
+        }
+        if let Some(id) = replacement {
+            let message = "The Alertmanager has rejected an edit; the silence stays as it was";
+            self.warn(client, &theirs.id, reason, message);
+            self.finish(id, &BTreeSet::from([entry]), &view).await;
+        }
     }
 
     /// Logs a failure once per Alertmanager and silence, however often the request is retried.
@@ -189,28 +240,35 @@ impl Upstream {
         // Once an original has expired, only the stored sighting of its copy can restore it.
         self.edits.save().await;
         for (id, done) in self.handed_over(active, &view, now) {
-            let scope = view.silences().owners().of(&id);
-            // An entry that is down gets the copy by gossip.
-            let done = view.silences().owners().clusters.with_replicas(&done);
-            let remaining = &scope - &done;
-            let targets = self.edits.lock().targets(&id, scope);
-            if !targets.is_subset(&done) {
-                self.set_owners(id.into(), remaining).await;
-                continue;
+            if self.finish(&id, &done, &view).await {
+                tracing::info!(
+                    component = "silences",
+                    silence = id,
+                    "The Alertmanagers have taken over this silence; expiring it in tocsin"
+                );
             }
-            tracing::info!(
-                component = "silences",
-                silence = id,
-                "The Alertmanagers have taken over this silence; expiring it in tocsin"
-            );
-            self.edits.lock().finish(&id);
-            self.engine.send_input(Input::SilenceExpired(id.into())).await;
         }
         let oldest = now - view.plan().options().retention;
         self.edits.change(|edits| {
             edits.retain_copies(|id| is_live(&view, id, now)) | edits.prune(oldest)
         });
         self.edits.save().await;
+    }
+
+    /// Ends one of tocsin's silences for the entries that are `done` with it. Returns true if no
+    /// other is to get it, so that it has expired.
+    async fn finish(&self, id: &str, done: &BTreeSet<EntryKey>, view: &DeliveryView) -> bool {
+        let owners = view.silences().owners();
+        // An entry that is down gets the copy by gossip.
+        let done = owners.clusters.with_replicas(done);
+        let targets = self.edits.lock().targets(id, |id| owners.of(id));
+        if !targets.is_subset(&done) {
+            self.set_owners(id.into(), &owners.of(id) - &done).await;
+            return false;
+        }
+        self.edits.lock().finish(id);
+        self.engine.send_input(Input::SilenceExpired(id.into())).await;
+        true
     }
 
     /// The entries that have taken over each of tocsin's live silences, if any has.
@@ -234,6 +292,35 @@ impl Upstream {
             }
         }
         done
+    }
+}
+
+/// An Alertmanager and its entry. `None` if a reload has just removed that.
+pub(super) fn target<'a>(
+    client: &'a Client,
+    view: &'a DeliveryView,
+) -> Option<(Target<'a>, EntryKey)> {
+    let owners = view.silences().owners();
+    let (entry, lineage) = (owners.entry(client.set)?, &owners.lineage);
+    Some((
+        Target { url: &client.url, has_credentials: entry.has_credentials, lineage },
+        entry.owner,
+    ))
+}
+
+/// What has become of tocsin's silence `id`, as far as `entry` is concerned.
+pub(super) fn standing(
+    edits: &Handover,
+    view: &DeliveryView,
+    entry: EntryKey,
+    id: &str,
+    now: Timestamp,
+) -> Standing {
+    let owners = view.silences().owners();
+    match view.silences().get(id).map(|silence| silence.state_at(now)) {
+        Some(SilenceState::Expired) => Standing::Expired,
+        Some(_) if edits.targets(id, |id| owners.of(id)).contains(&entry) => Standing::Wanted,
+        _ => Standing::Other,
     }
 }
 

@@ -1,7 +1,8 @@
 //! Hands a silence over again if an Alertmanager has lost it in a crash.
 //!
 //! Alertmanager writes its silences to disk only every 15m. tocsin has expired its original by then,
-//! so the silence would be gone on both sides, and the pager would ring.
+//! so the silence would be gone on both sides, and the pager would ring. An update in place is lost
+//! in the same way, and leaves the older version.
 //!
 //! A silence that a user has expired and Alertmanager has then forgotten looks the same. So tocsin
 //! restores only what it saw shortly before the Alertmanager disappeared.
@@ -12,6 +13,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::handover::is_live;
+use super::handover_plan::likeness::is_overridden;
 use super::{Caller, Upstream};
 use crate::daemon::clock;
 use crate::engine::DeliveryView;
@@ -66,8 +68,10 @@ impl Upstream {
         let Some(started_at) = status.and_then(|status| status.started_at) else { return };
 
         for copy in missing {
+            let lineage = &view.silences().owners().lineage;
+            let Some(original) = lineage.predecessor(&copy.id) else { continue };
             // Two tasks may get here, and only one finds the sighting.
-            if !self.edits.change(|edits| edits.take_lost(&copy.id, started_at)) {
+            if !self.edits.change(|edits| edits.take_lost(original, &copy.id, started_at)) {
                 continue;
             }
             tracing::warn!(
@@ -76,8 +80,7 @@ impl Upstream {
                 silence = %copy.id,
                 "The Alertmanager has lost a silence in a restart; handing it over again"
             );
-            let original = view.silences().owners().lineage.predecessor(&copy.id);
-            let caller = original.map_or(Caller::Anonymous, |id| Caller::of_handover(id));
+            let caller = Caller::of_handover(original);
             self.engine.set_silence(Arc::unwrap_or_clone(copy), caller).await;
         }
     }
@@ -91,7 +94,12 @@ impl Upstream {
     ) -> Vec<Arc<Silence>> {
         let (owners, now) = (view.silences().owners(), clock::now());
         let Some(entry) = owners.entry(client.set) else { return Vec::new() };
-        let mut ids = self.edits.lock().unlisted_copies(listed);
+        let is_current = |theirs: &&GettableSilence| {
+            view.silences().get(&theirs.id).is_none_or(|ours| !is_overridden(theirs, ours))
+        };
+        let current = listed.iter().filter(is_current).map(|theirs| (theirs.id.as_str(), theirs));
+        let current = current.collect();
+        let mut ids = self.edits.lock().unlisted_copies(&current);
         ids.retain(|id| is_live(view, id, now) && owners.of(id).contains(&entry.owner));
         ids.iter().filter_map(|id| view.silences().get(id)).cloned().collect()
     }

@@ -3,9 +3,11 @@
 //! asking what mutes an alert.
 
 mod alert_status;
+mod changes;
 mod edit_log;
 mod handover;
 mod handover_plan;
+mod local_changes;
 pub(crate) mod logs;
 mod lost_copies;
 mod plans;
@@ -22,8 +24,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
 pub use self::alert_status::UpstreamStatus;
+pub(crate) use self::changes::{ChangeNotes, FreshCopies};
 use self::edit_log::EditLog;
-pub(crate) use self::handover_plan::{new_silence_id, superseded};
+pub(crate) use self::handover_plan::{ChangeStatus, new_silence_id, superseded};
 use self::rounds::RoundRequests;
 use self::silenced::SilencedCache;
 pub use self::silenced::UpstreamSilences;

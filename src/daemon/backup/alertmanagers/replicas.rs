@@ -1,13 +1,13 @@
 //! Combines what the polls of single Alertmanagers have found into facts about their entries: which
 //! copies an entry has lost, which entries are one cluster, and what their routes are.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use smol_str::SmolStr;
 
 use crate::engine::{EntryKey, EntryStatus, Plan};
-use crate::model::ReportedStatus;
+use crate::model::{GettableSilence, ReportedStatus, Timestamp};
 use crate::remote::alertmanager::status::{PlanCache, Status};
 use crate::remote::prometheus::Identity;
 
@@ -16,8 +16,11 @@ use crate::remote::prometheus::Identity;
 pub(super) struct Replica {
     /// Whether its last poll succeeded.
     pub(super) is_readable: bool,
-    /// The IDs in its last listing, however old that is.
-    pub(super) listed: Arc<HashSet<SmolStr>>,
+    /// The `updatedAt` of each silence in its last listing, however old that is.
+    pub(super) listed: Arc<HashMap<SmolStr, Timestamp>>,
+    /// The silences in that listing that tocsin's copies override, each with the copy's `updatedAt`.
+    /// Empty unless it is readable.
+    pub(super) overridden: Arc<[(GettableSilence, Timestamp)]>,
     /// The copies that its listings have lacked for a while. Empty unless it is readable.
     pub(super) lacks: HashSet<SmolStr>,
     pub(super) status: Option<Arc<ReplicaStatus>>,
@@ -60,7 +63,7 @@ impl Replicas<'_> {
         id: &str,
         owners: &BTreeSet<EntryKey>,
     ) -> Option<BTreeSet<EntryKey>> {
-        let has_it = |replica: &&Replica| replica.listed.contains(id);
+        let has_it = |replica: &&Replica| replica.listed.contains_key(id);
         let has_lost = |all: &Vec<&Replica>| {
             all.iter().any(|replica| replica.lacks.contains(id)) && !all.iter().any(has_it)
         };
@@ -107,6 +110,8 @@ impl Replicas<'_> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn key(number: u8) -> EntryKey {
@@ -114,13 +119,16 @@ mod tests {
     }
 
     fn replica(is_readable: bool, has_it: bool, peers: &[&str]) -> Replica {
-        let ids = |is_in: bool| HashSet::from_iter(is_in.then(|| SmolStr::new("id")));
-        let peers = peers.iter().map(|name| (*name).to_owned()).collect();
+        let id = |is_in: bool| is_in.then(|| SmolStr::new("id"));
+        let peers = peers.iter().filter_map(|peer| peer.split_once('@'));
+        let peers = peers.map(|(name, address)| json!({ "name": name, "address": address }));
+        let status = json!({ "cluster": { "peers": Vec::from_iter(peers) } }).to_string();
         Replica {
             is_readable,
-            listed: Arc::new(ids(has_it)),
-            lacks: ids(is_readable && !has_it),
-            status: Some(Arc::new(ReplicaStatus { peers, plan: None })),
+            listed: Arc::new(HashMap::from_iter(id(has_it).map(|id| (id, Timestamp::ZERO)))),
+            overridden: Arc::default(),
+            lacks: HashSet::from_iter(id(is_readable && !has_it)),
+            status: Some(Arc::new(ReplicaStatus::parse(status.as_bytes()))),
         }
     }
 
@@ -147,9 +155,11 @@ mod tests {
     fn two_entries_stay_one_cluster_until_both_report_otherwise() {
         let mut known = BTreeMap::new();
         for (first, second, is_cluster) in [
-            (replica(true, true, &["a", "b"]), replica(true, true, &["a", "b"]), true),
-            (replica(true, true, &["restarted"]), replica(false, true, &["a", "b"]), true),
-            (replica(true, true, &["restarted"]), replica(true, true, &["alone"]), false),
+            (replica(true, true, &["a@1", "b@2"]), replica(true, true, &["a@1", "b@2"]), true),
+            (replica(true, true, &["restarted@1"]), replica(false, true, &["a@1", "b@2"]), true),
+            (replica(true, true, &["restarted@1"]), replica(true, true, &["alone@2"]), false),
+            // Two installations of one chart name their pods alike.
+            (replica(true, true, &["main-0@1"]), replica(true, true, &["main-0@2"]), false),
         ] {
             let replicas = Replicas([(key(1), vec![&first]), (key(2), vec![&second])].into());
             let changed = replicas.changed_statuses(&known);

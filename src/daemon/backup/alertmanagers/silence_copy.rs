@@ -11,17 +11,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use smol_str::SmolStr;
 use tokio::sync::mpsc;
-use tokio::task::{JoinSet, spawn_blocking};
-use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, MissedTickBehavior, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Upstream;
 use super::handover::is_live;
+use super::handover_plan::likeness::is_overridden;
 use super::replicas::{Replica, ReplicaStatus, Replicas};
 use crate::daemon::clock;
-use crate::engine::{DeliveryInput, Input, SilenceNote};
+use crate::engine::{DeliveryInput, DeliveryView, Input, SilenceNote};
 use crate::forward::Manager;
-use crate::model::{Destination, Silence, SilenceState, Timestamp};
+use crate::model::{Destination, GettableSilence, Silence, SilenceState, Timestamp};
 use crate::remote::alertmanager::Client;
 
 /// Short, because a host is often silenced less than a minute before it goes down.
@@ -31,8 +32,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const POLLS_AFTER_EDIT: u32 = 3;
 /// One listing that lacks a copy may be older than the copy. A later poll confirms it.
 const LOST_AFTER: Duration = Duration::from_secs(5);
-/// How long a user waits for the Alertmanagers' version of a silence.
-const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
+/// A poll costs time for each silence. This pause after it lets a script's edits share the next one.
+const PAUSE_PER_SILENCE: Duration = Duration::from_millis(2);
+const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// The task that polls each Alertmanager, and its last report.
 type Pollers = BTreeMap<Destination, (AbortOnDropHandle<()>, Replica)>;
@@ -58,7 +60,6 @@ impl Upstream {
                         upstream: Arc::clone(&self),
                         destination: destination.clone(),
                         retention,
-                        versions: HashMap::new(),
                         rejected: HashSet::new(),
                         missing: HashMap::new(),
                         status: None,
@@ -80,6 +81,10 @@ impl Upstream {
 
             if let Some((_, last)) = pollers.get_mut(&destination) {
                 *last = replica;
+            }
+            let replicas = Vec::from_iter(pollers.values().map(|(_, replica)| replica));
+            if let Some((_, replica)) = pollers.get(&destination).filter(|(_, it)| it.is_readable) {
+                self.end_local_changes(&destination, replica, &replicas).await;
             }
             self.review_entries(&pollers).await;
             self.finish_handovers(&active).await;
@@ -120,34 +125,7 @@ impl Upstream {
         }
     }
 
-    /// Reads a silence's copies again, under whichever IDs they have by now. An edit of the last poll's
-    /// version would undo what a colleague has done in Alertmanager since.
-    pub(crate) async fn refresh_silence(&self, id: &str) {
-        let view = self.engine.delivery().await;
-        let Some(view) = view.filter(|view| view.plan().has_backup()) else { return };
-        let (owners, now) = (view.silences().owners(), clock::now());
-        let mut copies = owners.lineage.since(id);
-        copies.retain(|id| owners.origin(id).is_copy() && is_live(&view, id, now));
-
-        let mut readable = self.engine.active().borrow().clone();
-        readable.retain(|to| !self.poll_errors().contains_key(&to.url));
-        let mut requests = JoinSet::new();
-        for id in copies {
-            let has_it = |to: &&Destination| {
-                owners.entry(to.set).is_some_and(|entry| owners.of(&id).contains(&entry.owner))
-            };
-            for client in readable.iter().filter(has_it).filter_map(|to| self.client(to)) {
-                let id = id.clone();
-                requests.spawn(async move { timeout(REFRESH_TIMEOUT, client.silence(&id)).await });
-            }
-        }
-
-        for silence in requests.join_all().await.into_iter().flatten().flatten() {
-            self.copy(silence.into(), view.plan().options().retention).await;
-        }
-    }
-
-    async fn copy(&self, silence: Silence, retention: Duration) {
+    pub(super) async fn copy(&self, silence: Silence, retention: Duration) {
         let expires_at = silence.ends_at + retention;
         let input = DeliveryInput::PeerSilence { silence: Box::new(silence), expires_at };
         self.engine.send_input(Input::Delivery(input)).await;
@@ -188,9 +166,7 @@ struct Poller {
     upstream: Arc<Upstream>,
     destination: Destination,
     retention: Duration,
-    /// The `updatedAt` of each silence in the last listing.
-    versions: HashMap<SmolStr, Timestamp>,
-    /// The unexpired silences in the last listing that the engine did not accept.
+    /// The silences in the last listing that the engine did not accept.
     rejected: HashSet<SmolStr>,
     /// The local copies that the last listing lacked, and since when.
     missing: HashMap<SmolStr, Instant>,
@@ -233,6 +209,9 @@ impl Poller {
             if entries > 1 && self.read_status().await {
                 drop(report.send((self.destination.clone(), self.replica.clone())).await);
             }
+
+            let listed = u32::try_from(self.replica.listed.len()).unwrap_or(u32::MAX);
+            sleep(MAX_PAUSE.min(PAUSE_PER_SILENCE * listed)).await;
         }
     }
 
@@ -251,8 +230,10 @@ impl Poller {
     async fn poll(&mut self, client: Option<&Client>) -> Result<(), String> {
         let was_missing = std::mem::take(&mut self.missing);
         (self.replica.is_readable, self.replica.lacks) = (false, HashSet::new());
+        self.replica.overridden = Arc::default();
         let Some(client) = client else { return Ok(()) };
-        let requested_at = clock::now();
+        // A version that tocsin gets during the request may be newer than the listing.
+        let (before, requested_at) = (self.upstream.engine.delivery().await, clock::now());
         let listing = match client.silences().await {
             Ok(listing) => listing,
             Err(error) => {
@@ -261,6 +242,7 @@ impl Poller {
             }
         };
 
+        let overridden = before.map(|view| find_overridden(&view, &listing.silences));
         self.upstream.hand_over(client, &listing).await;
         self.upstream.note_origins(client, &listing.silences).await;
         let listed: Vec<Silence> = listing.silences.into_iter().map(Silence::from).collect();
@@ -273,16 +255,16 @@ impl Poller {
             self.missing.insert(id, since);
         }
         self.replica.is_readable = true;
-        self.replica.listed = Arc::new(self.versions.keys().cloned().collect());
+        self.replica.overridden = overridden.unwrap_or_default();
         Ok(())
     }
 
     async fn copy_changed(&mut self, listed: &[Silence]) {
-        let known = std::mem::take(&mut self.versions);
+        let versions = listed.iter().map(|silence| (silence.id.clone(), silence.updated_at));
+        let known = std::mem::replace(&mut self.replica.listed, Arc::new(versions.collect()));
         // A clock that was ahead deletes copies.
         let gone = &self.find_uncopied(listed).await - &self.rejected;
         for silence in listed {
-            self.versions.insert(silence.id.clone(), silence.updated_at);
             if gone.contains(&silence.id) || known.get(&silence.id) != Some(&silence.updated_at) {
                 self.upstream.copy(silence.clone(), self.retention).await;
             }
@@ -290,13 +272,13 @@ impl Poller {
         self.rejected = self.find_uncopied(listed).await;
     }
 
-    /// The unexpired silences in a listing that have no local copy.
+    /// The silences in a listing whose local copy is older, or is missing although they are unexpired.
     async fn find_uncopied(&self, listed: &[Silence]) -> HashSet<SmolStr> {
         let Some(view) = self.upstream.engine.delivery().await else { return HashSet::new() };
         let now = clock::now();
-        let uncopied = listed.iter().filter(|silence| {
-            silence.state_at(now) != SilenceState::Expired
-                && view.silences().get(&silence.id).is_none()
+        let uncopied = listed.iter().filter(|silence| match view.silences().get(&silence.id) {
+            Some(ours) => ours.updated_at < silence.updated_at,
+            None => silence.state_at(now) != SilenceState::Expired,
         });
         uncopied.map(|silence| silence.id.clone()).collect()
     }
@@ -310,7 +292,7 @@ impl Poller {
         let is_missing = |silence: &Silence| {
             silence.state_at(now) != SilenceState::Expired
                 && view.silences().owners().origin(&silence.id).is_copy()
-                && !self.versions.contains_key(&silence.id)
+                && !self.replica.listed.contains_key(&silence.id)
         };
         view.silences()
             .iter()
@@ -318,4 +300,17 @@ impl Poller {
             .map(|(silence, _)| silence.id.clone())
             .collect()
     }
+}
+
+/// The `listed` silences that tocsin's copies override, each with the copy's `updatedAt`.
+fn find_overridden(
+    view: &DeliveryView,
+    listed: &[GettableSilence],
+) -> Arc<[(GettableSilence, Timestamp)]> {
+    let overridden = listed.iter().filter_map(|theirs| {
+        let ours = view.silences().get(&theirs.id).filter(|ours| is_overridden(theirs, ours))?;
+        let is_copy = view.silences().owners().origin(&theirs.id).is_copy();
+        is_copy.then(|| (theirs.clone(), ours.updated_at))
+    });
+    overridden.collect()
 }

@@ -1,12 +1,12 @@
 //! Tells the engine where the silences in a listing come from, and finds the entries to which a
 //! silence that was made in tocsin is handed over.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use smol_str::SmolStr;
 
 use super::Upstream;
-use super::handover_plan::original_of;
+use super::handover_plan::likeness::Listed;
 use crate::daemon::clock;
 use crate::engine::{DeliveryInput, DeliveryView, EntryKey, Input, SilenceNote, SilenceOrigin};
 use crate::model::{ACKNOWLEDGEMENT, GettableSilence, Timestamp};
@@ -39,15 +39,18 @@ impl Upstream {
     }
 
     /// Notes which entries receive the firing alerts that tocsin's own silences match.
-    pub(super) async fn match_edits(&self, view: &DeliveryView) {
+    pub(super) async fn match_edits(&self) {
+        let view = self.engine.delivery().await;
+        let Some(view) = view.filter(|it| it.silences().owners().entries().len() > 1) else {
+            return;
+        };
         let now = clock::now();
-        let live = self.edits.lock().created(|id| super::handover::is_live(view, id, now));
-        if live.is_empty() || view.silences().owners().entries().len() < 2 {
+        let live = self.edits.lock().created(|id| super::handover::is_live(&view, id, now));
+        if live.is_empty() {
             return;
         }
         let alerts =
             self.engine.read(|state| state.engine.firing(state.now)).await.unwrap_or_default();
-        let view = view.clone();
         // Regexes can be slow.
         let matched = tokio::task::spawn_blocking(move || {
             let receivers = |id: String| {
@@ -72,10 +75,9 @@ fn origins(
 ) -> SilenceNote {
     let (table, plan) = (view.silences(), view.plan());
     let owners = table.owners();
-    let mut handovers = HashMap::<&str, Vec<GettableSilence>>::new();
-    for (silence, _) in table.iter().filter(|(it, _)| owners.origin(&it.id).is_handover()) {
-        handovers.entry(&silence.comment).or_default().push(GettableSilence::new(silence, now));
-    }
+    let handovers = table.iter().filter(|(it, _)| owners.origin(&it.id).is_handover());
+    let handovers = Vec::from_iter(handovers.map(|(it, _)| GettableSilence::new(it, now)));
+    let handovers = Listed::new(&handovers);
 
     let mut note = SilenceNote::default();
     for theirs in listed.iter().filter(|it| it.ends_at.at > now - plan.options().retention) {
@@ -91,8 +93,7 @@ fn origins(
             SilenceOrigin::Local | SilenceOrigin::Copy { .. } => {
                 if is_first
                     && owners.lineage.predecessor(&id).is_none()
-                    && let Some(candidates) = handovers.get(&*theirs.comment)
-                    && let Some(original) = original_of(theirs, candidates)
+                    && let Some(original) = handovers.original_of(theirs)
                 {
                     note.replaces.push((id.clone(), SmolStr::new(&original.id)));
                 }

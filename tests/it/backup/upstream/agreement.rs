@@ -1,5 +1,5 @@
 //! Random edits on both sides, with outages and crashes. At rest, tocsin and a real Alertmanager have
-//! the same silences.
+//! the same silences. tocsin has a backup, or only local routes. Alertmanager rejects long comments.
 //!
 //! Each silence is for a job of its own, so two for one job are a duplicate.
 
@@ -11,10 +11,12 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::origins::with_local_routes;
 use super::{active_silences, alertmanager_yml, backup, silence};
 use crate::harness::{Alertmanager, Api, DEADLINE, Release, Sink, Tocsin, ago, full};
 
 const STEPS: usize = 30;
+const MAX_SILENCE_BYTES: usize = 1000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Side {
@@ -27,6 +29,8 @@ struct Run {
     tocsin: Tocsin,
     alertmanager: Alertmanager,
     is_up: bool,
+    /// Without one, tocsin's changes stay local, and its new silences too.
+    has_backup: bool,
     /// The seed and the steps so far.
     log: Vec<String>,
     /// The comment of each job's last edit, or `None` once it was expired.
@@ -48,10 +52,11 @@ fn job(silence: &Value) -> String {
 impl Run {
     async fn step(&mut self, number: usize) {
         let side = if self.is_up && self.random.bool() { Side::Alertmanager } else { Side::Tocsin };
-        let step = self.random.u8(..12);
+        let step = self.random.u8(..14);
         self.log.push(format!("{} step {step}", ago(0)));
         match step {
-            0..=2 => self.create(side, number).await,
+            0..=2 if self.has_backup => self.create(side, number).await,
+            0..=2 if self.is_up => self.create(Side::Alertmanager, number).await,
             3..=5 => self.change(side, Some(format!("edit {number}"))).await,
             6 => self.change(side, None).await,
             7 | 8 if !self.is_up => {
@@ -69,6 +74,7 @@ impl Run {
             }
             9 => self.tocsin.crash_and_restart().await,
             10 if self.is_up => self.settle().await,
+            11 | 12 => self.change(Side::Tocsin, Some("x".repeat(MAX_SILENCE_BYTES))).await,
             _ => tokio::time::sleep(Duration::from_millis(self.random.u64(..1500))).await,
         }
     }
@@ -107,8 +113,13 @@ impl Run {
             ),
         };
         // An idle backup leaves the expiry of Alertmanager's own silences to it.
-        if request.send().await.expect("a response").status() == 200 {
-            self.note(side, job(&chosen), comment);
+        let is_saved = request.send().await.expect("a response").status() == 200;
+        let is_too_long = comment.as_ref().is_some_and(|it| it.len() >= MAX_SILENCE_BYTES);
+        match side {
+            _ if !is_saved => {}
+            Side::Tocsin if !self.has_backup => self.log.push(format!("Local {}", job(&chosen))),
+            Side::Tocsin if is_too_long => self.note_rejection(job(&chosen)),
+            _ => self.note(side, job(&chosen), comment),
         }
     }
 
@@ -123,13 +134,24 @@ impl Run {
         self.expected.insert(job, comment);
     }
 
+    /// Notes an edit that Alertmanager is yet to reject.
+    fn note_rejection(&mut self, job: String) {
+        self.log.push(format!("Rejected {job}"));
+        // It takes the place of tocsin's earlier change, unless that has been handed over.
+        if self.unsettled.get(&job) == Some(&Side::Tocsin) {
+            self.contested.insert(job.clone());
+        }
+        self.unsettled.insert(job, Side::Tocsin);
+    }
+
     /// Waits until both sides have the same silences, one for each job, with its last edit.
     async fn settle(&mut self) {
         let listed = async |side| {
             let all = active_silences(&self.api(side)).await;
-            let kept = all.iter().filter(|it| !self.lost.contains(&job(it)));
+            // A new silence that Alertmanager rejects stays in tocsin, and says so.
+            let kept = all.iter().filter(|it| !it["note"].to_string().contains("rejected by"));
             let fields = |it: &Value| {
-                ["comment", "id", "endsAt"]
+                ["comment", "id", "startsAt", "endsAt"]
                     .map(|name| it[name].as_str().expect("a string").to_owned())
             };
             BTreeSet::from_iter(kept.map(|it| (job(it), fields(it))))
@@ -141,12 +163,14 @@ impl Run {
         let deadline = Instant::now() + DEADLINE;
         loop {
             let (ours, theirs) = (listed(Side::Tocsin).await, listed(Side::Alertmanager).await);
-            let jobs = BTreeSet::from_iter(ours.iter().map(|(job, _)| job));
+            // A crash can bring back a silence that a user had expired or replaced in Alertmanager.
+            let jobs = ours.iter().map(|(job, _)| job).filter(|job| !self.lost.contains(*job));
+            let is_unique = jobs.clone().count() == BTreeSet::from_iter(jobs).len();
             let comments = ours
                 .iter()
                 .filter(|(job, _)| is_decided(job))
                 .map(|(job, [comment, ..])| (job, comment));
-            if ours == theirs && jobs.len() == ours.len() && comments.eq(expected.iter().copied()) {
+            if ours == theirs && is_unique && comments.eq(expected.iter().copied()) {
                 break;
             }
             assert!(
@@ -163,12 +187,22 @@ impl Run {
 
 async fn run(seed: u64) {
     let sink = Sink::start().await;
-    let alertmanager = Alertmanager::start(Release::Newest, &alertmanager_yml(&sink)).await;
+    let limit = format!("--silences.max-silence-size-bytes={MAX_SILENCE_BYTES}");
+    let flags = [limit, "--cluster.listen-address=".to_owned()];
+    let alertmanager =
+        Alertmanager::start_with(Release::Newest, &alertmanager_yml(&sink), &flags).await;
+    let (addresses, has_backup) = ([alertmanager.address()], seed % 3 != 2);
+    let tocsin = if has_backup {
+        backup(&addresses, "10s", &sink)
+    } else {
+        with_local_routes(&addresses, &sink)
+    };
     let mut run = Run {
         random: fastrand::Rng::with_seed(seed),
-        tocsin: backup(&[alertmanager.address()], "10s", &sink).start().await,
+        tocsin: tocsin.start().await,
         alertmanager,
         is_up: true,
+        has_backup,
         log: vec![format!("seed {seed}")],
         expected: BTreeMap::new(),
         unsettled: BTreeMap::new(),
@@ -188,6 +222,6 @@ async fn run(seed: u64) {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn both_sides_agree_after_random_edits_outages_and_crashes() {
-    let seeds = if full() { 0..16 } else { 0..4 };
+    let seeds = if full() { 0..24 } else { 0..6 };
     seeds.map(run).collect::<JoinSet<()>>().join_all().await;
 }

@@ -29,7 +29,7 @@ fn entries(addresses: &[String]) -> String {
     json!({ "alerting": { "alertmanagers": Vec::from_iter(entries) } }).to_string()
 }
 
-fn with_local_routes(addresses: &[String], sink: &Sink) -> TocsinBuilder {
+pub(super) fn with_local_routes(addresses: &[String], sink: &Sink) -> TocsinBuilder {
     TocsinBuilder::new(&entries(addresses))
         .file("routes.yml", routes(sink, "local"))
         .flag("--config.file=routes.yml")
@@ -52,7 +52,7 @@ async fn cluster(sink: &Sink) -> Vec<Alertmanager> {
     replicas
 }
 
-async fn post(to: &Api, silence: &Value) -> (u16, Value) {
+pub(super) async fn post(to: &Api, silence: &Value) -> (u16, Value) {
     let response = to.request(Method::POST, "/api/v2/silences").json(silence).send().await;
     let response = response.expect("a response");
     (response.status().as_u16(), response.json().await.expect("JSON"))

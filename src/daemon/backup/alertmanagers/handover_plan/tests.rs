@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use super::*;
-use crate::model::{MatchType, SilenceMatcher};
+use crate::model::{MatchType, SilenceMatcher, decode_silence};
 
 const URLS: [&str; 2] = ["one", "two"];
 
@@ -14,6 +14,10 @@ fn at(seconds: i64) -> Timestamp {
 fn open(url: &str) -> Target<'_> {
     static UNKNOWN: LazyLock<Lineage> = LazyLock::new(Lineage::default);
     Target { url, has_credentials: false, lineage: &UNKNOWN }
+}
+
+fn wanted(_: &Handover, _: &str) -> Standing {
+    Standing::Wanted
 }
 
 fn silence(id: &str, job: &str, starts: i64, ends: i64) -> Silence {
@@ -50,6 +54,22 @@ impl Store {
         }
     }
 
+    /// Creates or updates a silence as Alertmanager does. Returns true if it has created one.
+    fn set(&mut self, body: &PostableSilence, new_id: SmolStr, now: Timestamp) -> bool {
+        let mut posted = decode_silence(&serde_json::to_vec(body).unwrap()).unwrap();
+        posted.updated_at = now;
+        let is_in_place = self.0.get(&posted.id).is_some_and(|old| {
+            old.ends_at > now
+                && (old.starts_at, &old.matcher_sets) == (posted.starts_at, &posted.matcher_sets)
+        });
+        if !is_in_place {
+            self.expire(&posted.id, now);
+            (posted.id, posted.starts_at) = (new_id, posted.starts_at.max(now));
+        }
+        self.0.insert(posted.id.clone(), posted);
+        !is_in_place
+    }
+
     fn is_live(&self, id: &str, now: Timestamp) -> bool {
         self.0.get(id).is_some_and(|silence| silence.ends_at > now)
     }
@@ -68,8 +88,11 @@ struct World {
     handover: Handover,
     local: Store,
     alertmanagers: [Store; 2],
-    /// Create requests that timed out and have not been processed yet.
-    in_flight: Vec<(usize, GettableSilence)>,
+    lineage: Lineage,
+    /// Requests that timed out and have not been processed yet.
+    in_flight: Vec<(usize, Post)>,
+    /// The IDs that tocsin has asked to expire.
+    expired: Vec<String>,
     created: usize,
     random: fastrand::Rng,
 }
@@ -81,7 +104,9 @@ impl World {
             handover: Handover::default(),
             local: Store::default(),
             alertmanagers: Default::default(),
+            lineage: Lineage::default(),
             in_flight: Vec::new(),
+            expired: Vec::new(),
             created: 0,
             random: fastrand::Rng::with_seed(seed),
         }
@@ -102,7 +127,10 @@ impl World {
         let now = at(self.now);
         let new = silence(&new_silence_id(Caller::Identified), job, self.now, ends);
         self.handover.push(Edit::new(old.as_ref(), Some(&new), Caller::Identified, now).unwrap());
-        old.iter().for_each(|old| self.local.merge(&superseded(old, now)));
+        if let Some(old) = old {
+            self.local.merge(&superseded(&old, now));
+            self.lineage.link(new.id.clone(), old.id);
+        }
         self.local.merge(&new);
         new.id
     }
@@ -119,7 +147,7 @@ impl World {
         self.handover = Handover::restore(serde_json::from_slice(&stored).unwrap());
     }
 
-    /// Lists one Alertmanager's silences and leaves the create requests in flight.
+    /// Lists one Alertmanager's silences and leaves the requests that set one in flight.
     fn poll_with_timeout(&mut self, index: usize) -> Plan {
         self.now += 1;
         let now = at(self.now);
@@ -127,11 +155,16 @@ impl World {
         let listed: Vec<_> =
             theirs.0.values().map(|silence| GettableSilence::new(silence, now)).collect();
         self.handover.adopt_expiries(&listed);
-        let plan =
-            self.handover.plan(open(URLS[index]), &listed, |id| self.local.is_live(id, now), now);
-        self.in_flight.extend(plan.create.iter().map(|silence| (index, silence.clone())));
+        let standing = |_: &Handover, id: &str| {
+            if self.local.is_live(id, now) { Standing::Wanted } else { Standing::Expired }
+        };
+        let target = Target { lineage: &self.lineage, ..open(URLS[index]) };
+        let plan = self.handover.plan(target, (&listed, Coverage::All), &standing, now);
+        plan.found.iter().for_each(|(new, old)| _ = self.lineage.link(new.clone(), old.clone()));
+        self.in_flight.extend(plan.post.iter().map(|post| (index, post.clone())));
+        self.expired.extend(plan.expire.keys().cloned());
         self.local.merge_all(theirs);
-        plan.expire.iter().for_each(|id| theirs.expire(id, now));
+        plan.expire.keys().for_each(|id| theirs.expire(id, now));
         for id in self.handover.handed_over(&URLS, |id| self.local.is_live(id, now)) {
             self.handover.finish(&id);
             self.local.expire(&id, now);
@@ -140,17 +173,10 @@ impl World {
     }
 
     fn process_requests(&mut self) {
-        for (index, posted) in std::mem::take(&mut self.in_flight) {
+        for (index, post) in std::mem::take(&mut self.in_flight) {
             let id = format!("{:016x}", self.random.u64(..)).into();
-            let now = at(self.now);
-            let starts_at = posted.starts_at.at.max(now);
-            self.alertmanagers[index].merge(&Silence {
-                id,
-                starts_at,
-                updated_at: now,
-                ..posted.into()
-            });
-            self.created += 1;
+            let is_new = self.alertmanagers[index].set(&post.body, id, at(self.now));
+            self.created += usize::from(is_new);
         }
     }
 
@@ -367,9 +393,9 @@ fn a_rejected_silence_is_retried_without_holding_up_alerts() {
     let mut world = World::new(0);
     let id = world.set(None, "shop", 3600);
     world.poll_with_timeout(0);
-    world.handover.rejected(URLS[0], &id);
+    world.handover.rejected(URLS[0], &id, "too many");
     let plan = world.poll_with_timeout(0);
-    assert_eq!((plan.create.len(), plan.is_waiting), (1, false));
+    assert_eq!((plan.post.len(), plan.is_waiting), (1, false));
 }
 
 #[test]
@@ -378,8 +404,8 @@ fn the_stored_format_is_read() {
         "comment":"","createdBy":"","endsAt":"2023-11-14T23:13:20.000Z","startsAt":"2023-11-14T22:13:20.000Z",
         "matchers":[{"isEqual":true,"isRegex":false,"name":"job","value":"shop"}]}}]"#;
     let mut handover = Handover::restore(serde_json::from_str(stored).unwrap());
-    assert!(handover.plan(open("one"), &[], |id| id == "a", at(0)).is_waiting);
-    assert_eq!(handover.plan(open("one"), &[], |id| id == "a", at(2)).create.len(), 1);
+    assert!(handover.plan(open("one"), (&[], Coverage::All), &wanted, at(0)).is_waiting);
+    assert_eq!(handover.plan(open("one"), (&[], Coverage::All), &wanted, at(2)).post.len(), 1);
     assert_eq!([3599, 3600].map(|time| handover.prune(at(time))), [false, true]);
 }
 
@@ -391,17 +417,17 @@ fn an_alertmanager_with_credentials_gets_no_anonymous_edit() {
         silence("b", "bank", 200, 600),
     ];
     let listed = theirs.each_ref().map(|silence| GettableSilence::new(silence, at(100)));
-    for (has_credentials, created, expired) in [(false, 1, &["b", "old"][..]), (true, 0, &[])] {
+    for (has_credentials, sent, expired) in [(false, 1, &["b"][..]), (true, 0, &[])] {
         let mut handover = Handover::default();
         // The second imitates two of the Alertmanager's silences, which makes one a duplicate.
         for (old, job) in [(Some(&theirs[0]), "db"), (None, "bank")] {
             let new = silence(&new_silence_id(Caller::Anonymous), job, 200, 600);
             handover.push(Edit::new(old, Some(&new), Caller::Anonymous, at(100)).unwrap());
         }
-        let plan =
-            handover.plan(Target { has_credentials, ..open("one") }, &listed, |_| true, at(100));
-        assert_eq!(plan.create.len(), created);
-        assert_eq!(Vec::from_iter(plan.expire), expired);
+        let target = Target { has_credentials, ..open("one") };
+        let plan = handover.plan(target, (&listed, Coverage::All), &wanted, at(100));
+        assert_eq!(plan.post.len(), sent);
+        assert_eq!(Vec::from_iter(plan.expire.into_keys()), expired);
     }
 }
 
@@ -422,7 +448,7 @@ fn a_copy_is_restored_once_and_only_if_it_was_seen_shortly_before_a_restart() {
             world.handover.note_gone(|_| true, at(later));
         }
         world.restart();
-        let taken = [(); 2].map(|()| world.handover.take_lost("copy", at(started_at)));
+        let taken = [(); 2].map(|()| world.handover.take_lost(&id, "copy", at(started_at)));
         assert_eq!(taken, [is_restored, false], "gone at {gone_at:?}, started at {started_at}");
     }
 }
@@ -449,5 +475,130 @@ fn two_edits_of_a_silence_that_was_extended_upstream_leave_one() {
         world.set(Some(&first), "shop", ends);
         world.settle(true);
         world.assert_upstream(&[expected]);
+    }
+}
+
+#[test]
+fn an_edit_is_an_update_whatever_the_order_of_timeouts_gossip_and_restarts() {
+    for seed in 0..1000 {
+        let mut world = World::with_upstream_silence();
+        world.random.seed(seed);
+        let (job, ends) = [("shop", 3600), ("shop", 400), ("bank", 3600)][seed as usize % 3];
+        let id = world.set(Some("old"), job, ends);
+        for _ in 0..world.random.usize(..25) {
+            let index = world.random.usize(..2);
+            match world.random.u8(..8) {
+                0..=2 => drop(world.poll_with_timeout(index)),
+                3 => drop(world.poll(index)),
+                4 => world.gossip(index),
+                5 => world.restart(),
+                6 => world.in_flight.clear(),
+                _ => world.process_requests(),
+            }
+            let is_muted = |theirs: &Store| !theirs.live_ends(at(world.now)).is_empty();
+            assert!(world.alertmanagers.iter().all(is_muted), "seed {seed}");
+        }
+        world.settle(true);
+        world.assert_upstream(&[ends]);
+        assert_eq!(world.local.live_ends(at(world.now)), [at(ends)], "seed {seed}");
+        assert!(!world.local.is_live(&id, at(world.now)), "seed {seed}");
+        assert!(!world.expired.contains(&"old".to_owned()), "seed {seed}");
+        assert_eq!(world.created == 0, job == "shop", "seed {seed}");
+    }
+}
+
+#[test]
+fn a_silence_that_has_expired_upstream_is_not_updated() {
+    let mut world = World::with_upstream_silence();
+    world.set(Some("old"), "shop", 3600);
+    world.now = 700;
+    assert_eq!(world.poll(0).post[0].body.id, None);
+}
+
+#[test]
+fn an_extension_in_place_can_be_undone_before_its_handover_has_finished() {
+    let mut world = World::with_upstream_silence();
+    let extension = world.set(Some("old"), "shop", 3600);
+    world.poll(0);
+    world.gossip(0);
+    world.set(Some(&extension), "shop", 600);
+    world.settle(true);
+    world.assert_upstream(&[600]);
+    assert_eq!(world.created, 0);
+}
+
+#[test]
+fn a_rejected_change_is_given_up_and_the_old_silence_returns() {
+    for job in [Some("shop"), Some("bank"), None] {
+        let mut world = World::with_upstream_silence();
+        let old = GettableSilence::new(&world.local.0["old"], at(world.now));
+        match job {
+            Some(job) => drop(world.set(Some("old"), job, 3600)),
+            None => world.expire("old"),
+        }
+        let before = world.alertmanagers.clone();
+        world.poll_with_timeout(0);
+        (world.alertmanagers, world.in_flight, world.expired) = (before, Vec::new(), Vec::new());
+        let kept = world.handover.withdraw(open(URLS[0]), &old, "too large").unwrap();
+        assert!(job.is_none() || kept.updated_at > world.local.0["old"].updated_at);
+        world.local.0.insert(kept.id.clone(), kept.clone());
+
+        world.restart();
+        world.settle(true);
+        world.assert_upstream(&[600]);
+        assert_eq!((world.created, world.local.live_ends(at(world.now))), (0, vec![at(600)]));
+        let note = world.handover.note(&kept, at(world.now));
+        assert_eq!(note.as_deref(), Some("Alertmanager rejected a change: too large"));
+    }
+}
+
+#[test]
+fn an_edit_that_has_run_out_before_its_handover_expires_the_silence() {
+    let mut world = World::with_upstream_silence();
+    world.set(Some("old"), "shop", 200);
+    world.now = 300;
+    world.settle(true);
+    world.assert_upstream(&[]);
+}
+
+#[test]
+fn an_edit_that_is_over_leaves_a_colleagues_later_change_alone() {
+    let mut world = World::with_upstream_silence();
+    for (updated, ends) in [(50, 7200), (200, 500)] {
+        let changed = Silence { updated_at: at(updated), ..silence("old", "shop", 0, ends) };
+        world.alertmanagers.iter_mut().for_each(|theirs| theirs.merge(&changed));
+        if ends == 7200 {
+            world.set(Some("old"), "shop", 900);
+        }
+        world.settle(true);
+        world.assert_upstream(&[ends]);
+    }
+}
+
+/// The engine may have stored the edit's silence only after the caller has taken its view.
+#[test]
+fn a_silence_stays_while_its_replacement_is_unknown() {
+    let mut world = World::with_upstream_silence();
+    let listed = [GettableSilence::new(&world.local.0["old"], at(world.now))];
+    world.set(Some("old"), "shop", 3600);
+    let unknown = |_: &Handover, _: &str| Standing::Other;
+    let plan = world.handover.plan(open("one"), (&listed, Coverage::All), &unknown, at(world.now));
+    assert_eq!(plan.changed().count(), 0);
+}
+
+#[test]
+fn a_listed_silence_is_compared_only_with_the_edits_that_concern_it() {
+    let mut world = World::new(0);
+    for number in 0..300 {
+        world.set(None, &format!("job {number}"), 3600);
+    }
+    world.poll(0);
+    let listed = world.alertmanagers[0].0.values();
+    let listed = Vec::from_iter(listed.map(|it| GettableSilence::new(it, at(world.now))));
+    let index = Listed::new(&listed);
+    assert_eq!(listed.len(), 300);
+    for theirs in &listed {
+        assert_eq!(world.handover.edits.candidates(theirs, &world.lineage).len(), 1);
+        assert_eq!(index.like(theirs).len(), 1);
     }
 }
