@@ -16,6 +16,7 @@ import { testJobs } from './jobs.mjs';
 import { testMuting } from './muting.mjs';
 import { alertmanagerYml, alerts, silences } from './night.mjs';
 import { testPaging } from './paging.mjs';
+import { testPaths } from './paths.mjs';
 import { ALL, takePictures } from './pictures.mjs';
 import { testRules } from './rules.mjs';
 import { testSilences } from './silences.mjs';
@@ -85,6 +86,7 @@ if (isWanted('features')) await testJobs(browser, receivers, flags.save, report)
 if (isWanted('answers')) await testAnswers(browser, receivers, report);
 if (isWanted('muting')) await testMuting(browser, receivers, report);
 if (isWanted('muting')) await testSilences(browser, receivers, report);
+if (isWanted('muting')) await testPaths(browser, receivers, report);
 if (isWanted('paging')) await testPaging(browser, receivers, flags.save, report);
 if (isWanted('rules')) await testRules(browser, receivers, flags.save, report);
 for (const tocsin of running) await tocsin.remove();

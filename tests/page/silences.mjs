@@ -8,15 +8,15 @@ import { startTocsin } from './tocsin.mjs';
 const HOUR = 3_600_000;
 const CHANGED = 'someone else has changed this silence';
 
-const row = (page, text) => page.locator('li.group', { hasText: text });
-const listed = (page, state, text) => page.locator(`.silence.${state}`, { hasText: text });
+export const row = (page, text) => page.locator('li.group', { hasText: text });
+export const listed = (page, state, text) => page.locator(`.silence.${state}`, { hasText: text });
 const comment = page => page.getByLabel('Comment', { exact: true });
 const later = (one, hours) => ({ ...one, endsAt: new Date(Date.parse(one.endsAt) + hours * HOUR).toISOString() });
 const expire = (tocsin, { id }) => fetch(`${tocsin.url}api/v2/silence/${id}`, { method: 'DELETE' });
-const numbered = (count, labelsOf) => Array.from({ length: count }, (_, index) => ({ labels: labelsOf(index) }));
+export const numbered = (count, labelsOf) => Array.from({ length: count }, (_, index) => ({ labels: labelsOf(index) }));
 
 /** Waits until both sides have exactly one active silence for this alert name, under one ID. */
-async function agreed(name, ...sides) {
+export async function agreed(name, ...sides) {
   let all;
   await eventually(async () => {
     all = await Promise.all(sides.map(side => active(side, name)));
@@ -83,7 +83,7 @@ const tests = {
     const sidecar = await keep(startSidecar(tocsin, `${address}/200/backup`));
     const current = () => agreed('Moved', tocsin, sidecar);
 
-    // A colleague presses +1h in tocsin, and the silence gets two new IDs.
+    // A colleague presses +1h in tocsin, and the silence has another ID until its handover.
     const first = await current();
     await openEdit(context, first, sidecar);
     await comment(page).fill('second');

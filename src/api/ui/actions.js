@@ -12,7 +12,6 @@ import { currentSilence, write } from './writes.js';
 
 /** Whoever has forgotten an alert is notified again after this time. */
 export const LONGEST = 8 * HOUR;
-export const ONLY_LOCAL = "That stops only tocsin's local routes. To stop Alertmanager too, add a silence there.";
 
 function select(queries) {
   return Promise.all(queries.map(query => send('GET', acknowledgementsUrl(query))));
@@ -29,6 +28,9 @@ export async function acknowledgement(selections, length = LONGEST) {
   const chosen = selections.flatMap(({ toAcknowledge }) => toAcknowledge.matcherSets);
   if (!chosen.length) return 'Nothing to acknowledge: the alerts have resolved or changed.';
   const createdBy = knownAuthor() || (await askForAuthor());
+  const isOwn = ({ count, unacknowledged, acknowledgements }) =>
+    !unacknowledged && sum(acknowledgements, ({ by, alerts }) => (by === createdBy ? alerts : 0)) >= count;
+  if (selections.every(isOwn)) return 'You have already acknowledged this.';
   const silence = {
     annotations: { acknowledgement: 'true' },
     comment: 'Working on it',
@@ -67,8 +69,10 @@ function describe(selections) {
   const what = plural(total('alerts'), name && !others.length ? `${name} alert` : 'alert');
   if (total('left')) return `Acknowledged ${what}. Acknowledge again for the other ${number(total('left'))}.`;
   const covered = sum(selections, one => one.covered);
-  if (covered) return `Acknowledged ${what}. That stops only the backup. To stop Alertmanager too, use a silence.`;
-  if (selections[0].alsoForwarded) return `Acknowledged ${what}. ${ONLY_LOCAL}`;
+  const stopped = selections[0].localRoutes ? 'the backup and the local routes' : 'the backup';
+  if (covered) return `Acknowledged ${what}. That stops only ${stopped}. To stop Alertmanager too, use a silence.`;
+  if (selections[0].alsoForwarded)
+    return `Acknowledged ${what}. That stops only tocsin's local routes. To stop Alertmanager too, add a silence there.`;
   return `Acknowledged ${what}. A group stops repeating once all its alerts are acknowledged.`;
 }
 

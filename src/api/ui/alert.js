@@ -54,7 +54,9 @@ export function alertPanel(feed, { view, params }) {
 function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes = [], firings, notes = [] }, feed, time, address) {
   const { labels, annotations, generatorURL } = alert;
   const filter = encodeURIComponent(filterFor(labels));
-  const { acknowledgements = [], escalation } = feed.get('acknowledgements').data ?? {};
+  const { acknowledgements = [], escalation, alerts: [listed] = [] } = feed.get('acknowledgements').data ?? {};
+  // An alert that only tocsin has silenced still pages through Alertmanager.
+  const isUnmuted = alert.state === 'firing' || (listed?.fingerprint === alert.fingerprint && ['firing', 'acknowledged'].includes(listed.state));
   const suggestsAcknowledging = verdict.pageOutcome === 'backup_paged' && !time && !acknowledgements.length;
   const silenceLink = html`<a class="button ${suggestsAcknowledging ? '' : 'main'}" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
   const acknowledgeButton = acknowledgements.length
@@ -75,7 +77,7 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
     ${acknowledgementList(acknowledgements)}
     ${escalation && escalationNotice(escalation)}
     <div class="buttons">
-      ${canSilence && (alert.state === 'firing' || verdict.label === 'WAITING') && html`${silenceLink}${canAcknowledge && !time && acknowledgeButton}`}
+      ${canSilence && (isUnmuted || verdict.label === 'WAITING') && html`${silenceLink}${canAcknowledge && !time && acknowledgeButton}`}
       ${links.map(([name, value]) => safeLink(value, linkName(name)))}${safeLink(generatorURL, 'Graph')}
     </div>
     ${description && html`<p class="description" dir="auto">${linkify(description)}</p>`}

@@ -81,7 +81,7 @@ export function notificationList(notifications, leadingItems) {
     return { ...(same.find(one => one.note) ?? same[0]), receiver: nameList(receivers, 1), by: nameList(same.map(one => one.by).filter(Boolean), 1) };
   });
   const item = one => html`
-    <li class=${one.state} title=${one.error}>
+    <li class=${one.note ? `${one.state} noted` : one.state} title=${one.error}>
       ${icon(one.state, STATE_NAMES[one.state] ?? one.state)}
       <span>${NOTIFICATIONS[one.state](one)}${one.count && ` (${plural(one.count, 'alert')})`}</span>
     </li>

@@ -1,12 +1,12 @@
 // A new silence, or one that is changed. The right half shows what it silences.
 
 import { html } from './html.js';
-import { ONLY_LOCAL, countsOf } from './actions.js';
+import { countsOf } from './actions.js';
 import { askAgain, linkTo, openLink, replaceLink } from './address.js';
 import { authorField, knownAuthor } from './author.js';
 import { send } from './feed.js';
 import { fromApi, printMatcher, printMatchers, toApi } from './matchers.js';
-import { caution, choiceButton, plural, sum, waitingFor } from './parts.js';
+import { caution, choiceButton, nameList, plural, sum, waitingFor } from './parts.js';
 import { showToast } from './screen.js';
 import { fieldHints, filterRequest, readField, resetFields } from './search.js';
 import { forwardsOnly } from './settings.js';
@@ -77,9 +77,10 @@ async function load(loading) {
     const silence = id && (await currentSilence(id));
     const read = !id && (await readField({ filter }));
     const isCopy = id && (await send('GET', 'api/v1/silenced')).editUpstream.includes(silence.id);
+    const preview = read && (await send('GET', previewRequests(read.matchers).preview));
     if (draft !== loading) return;
     if (isCopy) return replaceLink(`#/silences/${silence.id}`);
-    if (!silence) Object.assign(draft, read ? { matchers: switchedOn(read.matchers) } : { typed: filter });
+    if (!silence) Object.assign(draft, read ? suggested(read.matchers, preview) : { typed: filter });
     else if (isExpired(silence)) return replaceLink(linkToRenew(silence));
     else adopt(silence);
     draft.isLoading = false;
@@ -87,6 +88,12 @@ async function load(loading) {
     loading.error = error.message;
   }
   askAgain();
+}
+
+/** A silence that goes to the Alertmanagers must match the labels that they receive. */
+function suggested(matchers, { relabeled, unmuted }) {
+  const excluded = unmuted ? [] : relabeled;
+  return { excluded, matchers: matchers.map(matcher => ({ ...matcher, isOn: !excluded.includes(matcher.name) })) };
 }
 
 /** Takes over the fields that the user has not changed. */
@@ -139,7 +146,8 @@ function form(feed, expected) {
     change({ typed: event.target.value });
   };
   const elsewhere = data?.elsewhere ?? [];
-  const filter = printMatchers(chosenMatchers());
+  const relabeled = data?.relabeled ?? [];
+  const filter = printMatchers(chosenMatchers().filter(({ name }) => !relabeled.includes(name)));
   const isUpstream = forwardsOnly || elsewhere.length > 0;
   return html`
     <form class="form" @submit=${event => save(event, feed)}>
@@ -154,11 +162,19 @@ function form(feed, expected) {
         </div>
         ${fieldHints(feed)}
       </fieldset>
+      ${!data?.unmuted && relabelingNote(relabeled)}
       ${data?.unmuted && onlyLocalRoutes(data.unmuted, filter)}
       ${data?.handover && caution(draft.silence?.note ? `Current state: ${draft.silence.note}.` : data.handover)}
       ${isUpstream ? data && continueInAlertmanager(elsewhere, filter) : details(data?.alerts, expected, isWaiting)}
     </form>
   `;
+}
+
+function relabelingNote(relabeled) {
+  const why = names => `alert_relabel_configs drops or changes ${nameList(names, 3)} on the way to Alertmanager`;
+  if (relabeled.length) return caution(`${why(relabeled)}, so these matchers would not mute those alerts there.`);
+  const excluded = draft.excluded?.filter(name => !chosenMatchers().some(one => one.name === name)) ?? [];
+  return excluded.length > 0 && html`<small>${why(excluded)}, so the silence leaves that out.</small>`;
 }
 
 /** Until the preview is current, the button would name the wrong number of alerts. */
@@ -237,17 +253,18 @@ function save(event, feed) {
     ...before,
     matchers: toApi(chosenMatchers()),
     comment,
-    createdBy: event.target.elements.author?.value.trim() ?? knownAuthor(),
+    createdBy: (event.target.elements.author?.value.trim() ?? knownAuthor()) || (before?.createdBy ?? ''),
     // A start in the past is the server's present.
     startsAt: new Date(before || start ? startsAt() : now() - HOUR),
     endsAt: new Date(endsAt()),
   };
-  const limit = feed.get('preview').data?.unmuted ? ONLY_LOCAL : '';
+  const { relabeled = [], unmuted } = feed.get('preview').data ?? {};
   const done = async () => {
     openLink(start ? '#/silences' : (origin ?? (before ? '#/silences' : '#/alerts')));
-    if (before) return `Silence updated. ${limit}`;
-    if (start) return `Silence scheduled for ${length} from ${start}. ${limit}`;
-    return `${plural(sum(Object.values(await countsOf(after.matchers))), 'alert')} silenced for ${length}. ${limit}`;
+    if (before) return 'Silence updated.';
+    if (start) return `Silence scheduled for ${length} from ${start}.`;
+    if (relabeled.length && !unmuted) return `Silence created for ${length}. Alertmanager receives some alerts with labels that it does not match.`;
+    return `${plural(sum(Object.values(await countsOf(after.matchers))), 'alert')} silenced for ${length}.`;
   };
   const saving = draft;
   const prepare = async () => {

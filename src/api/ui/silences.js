@@ -9,7 +9,7 @@ import { linkify } from './links.js';
 import { fromApi, printMatcher, printMatchers } from './matchers.js';
 import { byAuthor, caution, distance, message, number, plural, waitingFor } from './parts.js';
 import { fieldHints, searchField } from './search.js';
-import { canSilence, forwardsOnly } from './settings.js';
+import { canSilence, confirms, forwardsOnly } from './settings.js';
 import { linkToRenew } from './silence_form.js';
 import { HOUR, clock, minute, now, toMs } from './time.js';
 import { openInAlertmanager, unreadableWarnings } from './upstream.js';
@@ -23,6 +23,8 @@ const EXPIRY = {
   expired: ({ endsAt }) => html`expired ${distance(endsAt)} ago`,
 };
 const EXPIRED_SHOWN = 20;
+/** A regex can list hundreds of hosts. */
+const MAX_MATCHER_LENGTH = 200;
 
 export const silences = {
   title: () => 'Silences',
@@ -87,11 +89,10 @@ function silenceRow(silence, feed) {
   const left = toMs(silence.endsAt) - now();
   const expiresSoon = state === 'active' && alerts > 0 && left < SOON;
   const expiry = state === 'expired' && left > 0 && isAcknowledgement(silence) ? 'alerts resolved' : EXPIRY[state](silence);
-  const label = matcher => html`<span class="label"><bdi>${printMatcher(matcher)}</bdi></span>`;
   return html`
     <li class="silence ${state}" data-row tabindex="-1">
       <div>
-        <p class="labels">${matchers.map(label)}</p>
+        <p class="labels">${matchers.map(printMatcher).map(matcherLabel)}</p>
         <p><bdi>${linkify(silence.comment)}</bdi><span class="faint">${byAuthor(silence.createdBy)}</span></p>
         ${silence.warning && html`<p class="caution danger">${icon('warning')}${silence.warning}</p>`}
         ${silence.note && caution(silence.note)}
@@ -102,6 +103,11 @@ function silenceRow(silence, feed) {
       ${canSilence && html`<div class="buttons">${buttons(silence, effects, feed)}</div>`}
     </li>
   `;
+}
+
+function matcherLabel(text) {
+  const isLong = text.length > MAX_MATCHER_LENGTH;
+  return html`<span class="label" title=${isLong ? text : null}><bdi>${isLong ? `${text.slice(0, MAX_MATCHER_LENGTH)}…` : text}</bdi></span>`;
 }
 
 function buttons(silence, { expireUpstream, editUpstream, alertmanagers }, feed) {
@@ -122,7 +128,7 @@ function buttons(silence, { expireUpstream, editUpstream, alertmanagers }, feed)
 
 function silenced({ status, warning, note }, alerts, filter) {
   if (!alerts) return status.state === 'active' && !warning && html`<span class="faint">No matching alerts</span>`;
-  return html`<a href="#/alerts?state=${note ? 'firing,silenced' : 'silenced'}&filter=${filter}">${plural(alerts, 'alert')} silenced</a>`;
+  return html`<a href="#/alerts?state=${note ? 'firing,acknowledged,silenced' : 'silenced'}&filter=${filter}">${plural(alerts, 'alert')} silenced</a>`;
 }
 
 function soonWarning(alerts, outlasted) {
@@ -143,7 +149,9 @@ function extend(before, feed) {
 function expire(before, feed) {
   const done = async () => {
     if (isAcknowledgement(before)) return 'Acknowledgement removed.';
-    if (before.status.state === 'pending') return 'Silence expired.';
+    // What the Alertmanagers mute is known only from their last listing, which still has this silence.
+    const forwards = confirms || feed.get('silenced').data?.alertmanagers.length > 0;
+    if (forwards || before.status.state === 'pending') return 'Silence expired.';
     const { firing, acknowledged, silenced, inhibited, muted } = await countsOf(before.matchers);
     return `Silence expired. ${effect(firing + acknowledged, silenced + inhibited + muted, 'now')}`;
   };

@@ -72,9 +72,9 @@ async function apply({ before, after }, inverse) {
     throw new Error('the silence has changed or expired meanwhile.');
   }
   if (!after) {
-    await send('DELETE', `api/v2/silence/${current.id}`);
+    const response = await send('DELETE', `api/v2/silence/${current.id}`);
     inverse.push({ after: current });
-    return;
+    return response.warning;
   }
   // With its old ID, a local silence stays local when Undo restores it.
   const { silenceID, warning } = await send('POST', 'api/v2/silences', { ...after, id: (current ?? after).id });

@@ -16,7 +16,7 @@ const MAX_EXCLUSIONS: usize = 100;
 /// The longest list of label values in an acknowledgement. Its regex is well within a silence's limit.
 const MAX_ACKNOWLEDGEMENT_BYTES: usize = 16 << 10;
 /// The same for a silence, whose form has its matchers in URLs.
-pub(super) const MAX_SILENCE_BYTES: usize = 2 << 10;
+const MAX_SILENCE_BYTES: usize = 2 << 10;
 /// Alerts can have any number of label names between them.
 const MAX_NAMES: usize = 32;
 
@@ -39,19 +39,86 @@ impl<'a> ExactMatcher<'a> {
         if let (1, Some(value)) = (values.len(), values.first()) {
             return Self::new((name, value), true);
         }
-        let escaped = values.iter().map(|value| regex_syntax::escape(value).replace(r"\-", "-"));
-        Self {
-            name,
-            value: Vec::from_iter(escaped).join("|").into(),
-            is_equal: true,
-            is_regex: true,
-        }
+        Self::regex(name, Vec::from_iter(values.iter().map(|value| escape(value))).join("|"))
+    }
+
+    fn regex(name: &'a str, regex: String) -> Self {
+        Self { name, value: regex.into(), is_equal: true, is_regex: true }
     }
 
     /// Only for a matcher that is no regex.
     fn matches(&self, labels: &LabelSet) -> bool {
         (labels.get(self.name).unwrap_or_default() == self.value) == self.is_equal
     }
+}
+
+fn escape(text: &str) -> String {
+    regex_syntax::escape(text).replace(r"\-", "-")
+}
+
+fn value<'a>(labels: &'a LabelSet, name: &str) -> &'a str {
+    labels.get(name).unwrap_or_default()
+}
+
+fn values<'a>(alerts: &[&'a LabelSet], name: &str) -> BTreeSet<&'a str> {
+    alerts.iter().map(|labels| value(labels, name)).collect()
+}
+
+fn fits(values: &BTreeSet<&str>, max_bytes: usize) -> bool {
+    values.iter().map(|it| it.len() + 1).sum::<usize>() <= max_bytes
+}
+
+fn names<'a>(chosen: &[&'a LabelSet], others: &[&'a LabelSet]) -> BTreeSet<&'a str> {
+    let mut names = BTreeSet::new();
+    for (name, _) in chosen.iter().chain(others).flat_map(|labels| labels.iter()) {
+        if names.len() < MAX_NAMES {
+            names.insert(name);
+        }
+    }
+    names
+}
+
+/// Matchers that match all `chosen` alerts, which a search for `words` has found, and as few others
+/// as they can. The search has also found the `hidden` ones, which are in another state.
+pub(super) fn silence_matchers<'a>(
+    chosen: &[&'a LabelSet],
+    mut others: Vec<&'a LabelSet>,
+    mut hidden: Vec<&'a LabelSet>,
+    words: &[&str],
+) -> Vec<ExactMatcher<'a>> {
+    let mut matchers = Vec::new();
+    // The values of a long row do not fit in a URL, but the search that has found them does.
+    if !narrowing(chosen, others.clone(), MAX_SILENCE_BYTES).1 {
+        for name in names(chosen, &[]) {
+            for word in words {
+                let has_word =
+                    |labels: &&LabelSet| value(labels, name).to_lowercase().contains(word);
+                if chosen.iter().all(has_word) && !others.iter().all(has_word) {
+                    others.retain(has_word);
+                    matchers.push(ExactMatcher::regex(name, format!("(?is).*{}.*", escape(word))));
+                }
+            }
+        }
+    }
+
+    // Naming the few that are hidden still covers an instance that fires later.
+    let exclusions = names(chosen, &hidden).into_iter().map(|name| (name, values(&hidden, name)));
+    let exclusions = exclusions.filter(|(name, excluded)| {
+        let kept = values(chosen, name);
+        (1..kept.len()).contains(&excluded.len())
+            && excluded.is_disjoint(&kept)
+            && fits(excluded, MAX_SILENCE_BYTES)
+    });
+    match exclusions.min_by_key(|(_, excluded)| excluded.len()) {
+        Some((name, excluded)) => {
+            others.retain(|labels| !excluded.contains(value(labels, name)));
+            matchers
+                .push(ExactMatcher { is_equal: false, ..ExactMatcher::one_of(name, &excluded) });
+        }
+        None => others.append(&mut hidden),
+    }
+    matchers.extend(narrowing(chosen, others, MAX_SILENCE_BYTES).0);
+    matchers
 }
 
 /// Returns the matchers of each acknowledgement, and how many of the first `chosen` alerts they
@@ -124,24 +191,14 @@ fn listed<'a>(
 
 /// Matchers that match all `chosen` alerts and few `others`, and whether they match none of those.
 /// Each lists the values that the chosen have for one label, in at most `max_bytes`.
-pub(super) fn narrowing<'a>(
+fn narrowing<'a>(
     chosen: &[&'a LabelSet],
     mut others: Vec<&'a LabelSet>,
     max_bytes: usize,
 ) -> (Vec<ExactMatcher<'a>>, bool) {
-    let value = |labels: &'a LabelSet, name| labels.get(name).unwrap_or_default();
-    let mut names = BTreeSet::new();
-    for (name, _) in chosen.iter().chain(&others).flat_map(|labels| labels.iter()) {
-        if names.len() < MAX_NAMES {
-            names.insert(name);
-        }
-    }
-    let lists = names
-        .into_iter()
-        .map(|name| (name, BTreeSet::from_iter(chosen.iter().map(|labels| value(labels, name)))));
-    let fits =
-        |values: &BTreeSet<&str>| values.iter().map(|it| it.len() + 1).sum::<usize>() <= max_bytes;
-    let lists = Vec::from_iter(lists.filter(|(_, values)| !values.is_empty() && fits(values)));
+    let lists = names(chosen, &others).into_iter().map(|name| (name, values(chosen, name)));
+    let lists =
+        Vec::from_iter(lists.filter(|(_, values)| !values.is_empty() && fits(values, max_bytes)));
 
     // The list that excludes the most comes first, and of two such lists the shorter.
     let mut matchers = Vec::new();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use http::HeaderMap;
 use serde_json::{Value, json};
 
-use super::ack_matchers::{MAX_SILENCE_BYTES, matcher_sets, narrowing};
+use super::ack_matchers::{matcher_sets, silence_matchers};
 use super::alert_table::{AlertState, AlertTable, AlertTableCache, who_notifies};
 use super::error::{respond, shutting_down};
 use super::groups::{in_row, outcomes, parse_states};
@@ -53,9 +53,10 @@ pub(crate) async fn list(
                 // tocsin sends no more notifications for these.
                 found.retain(|index| !table.live.alerts[*index].has_timed_out);
             }
-            if let Some(states) = &states {
-                found.retain(|index| states.contains(&table.entries[*index].state));
-            }
+            let is_hidden = |index: &mut usize| {
+                states.as_ref().is_some_and(|it| !it.contains(&table.entries[*index].state))
+            };
+            let hidden = Vec::from_iter(found.extract_if(.., is_hidden));
             if let Some(id) = text("acknowledgement") {
                 found.retain(|index| was_acknowledged_by(&table, *index, id));
             }
@@ -67,7 +68,8 @@ pub(crate) async fn list(
             let mut body = render(&table, &found, states.is_some());
             if text("silence").is_some() {
                 let matched = Selection::matching(params::matchers(&query, "silence", mode)?);
-                body["toSilence"] = to_silence(&table, &found, &matched.find(&table)?);
+                let (matched, words) = (matched.find(&table)?, selection.words());
+                body["toSilence"] = to_silence(&table, [&found, &hidden, &matched], &words);
             }
             Ok(body.to_string().into())
         })
@@ -110,6 +112,7 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
         "count": found.len(),
         "covered": covered,
         "alsoForwarded": table.live.has_both_paths(),
+        "localRoutes": table.live.delivery.as_ref().is_some_and(|it| it.plan().has_local_routes()),
         "labels": table.common_labels(found),
         "alerts": listed.iter().map(|index| alert_json(table, *index)).collect::<Vec<_>>(),
         "notifications": notifications(table, found),
@@ -141,13 +144,20 @@ fn to_acknowledge(table: &AlertTable, chosen: &[usize]) -> Value {
     json!({ "matcherSets": sets, "alerts": covered, "left": left })
 }
 
-/// The matchers that narrow a silence from the `matched` alerts to the `chosen` ones, which are
-/// ascending.
-fn to_silence(table: &AlertTable, chosen: &[usize], matched: &[usize]) -> Value {
-    let labels = |index: &usize| &table.live.alerts[*index].alert.labels;
-    let others = matched.iter().filter(|index| chosen.binary_search(index).is_err()).map(labels);
-    let chosen = Vec::from_iter(chosen.iter().map(labels));
-    json!(narrowing(&chosen, others.collect(), MAX_SILENCE_BYTES).0)
+/// The matchers that narrow a silence from the `matched` alerts to the `chosen` ones. A search for
+/// `words` has found those, and the `hidden` ones in other states. All three lists are ascending.
+fn to_silence(
+    table: &AlertTable,
+    [chosen, hidden, matched]: [&[usize]; 3],
+    words: &[&str],
+) -> Value {
+    let labels = |indexes: &[usize]| {
+        Vec::from_iter(indexes.iter().map(|index| &table.live.alerts[*index].alert.labels))
+    };
+    let others = matched.iter().filter(|index| chosen.binary_search(index).is_err());
+    let (hidden, others): (Vec<usize>, Vec<usize>) =
+        others.partition(|index| hidden.binary_search(index).is_ok());
+    json!(silence_matchers(&labels(chosen), labels(&others), labels(&hidden), words))
 }
 
 /// The earliest escalation that is still to come, or null.

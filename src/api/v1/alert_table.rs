@@ -1,11 +1,12 @@
 //! The firing alerts, indexed for the web UI's queries. Each alert has a state, its groups and
 //! exactly one display row.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use smol_str::SmolStr;
 
 use super::facets::Facets;
 use crate::api::http::cache::ResponseCache;
@@ -37,7 +38,8 @@ impl AlertTableCache {
         let (cache, confirmation) = (Arc::clone(self), daemon.confirmation());
         let mut departed = live.alertmanagers.clone();
         departed.retain(|url| !daemon.is_discovered(url));
-        Some(move || cache.of(live, upstream, confirmation, departed))
+        let notes = live.delivery.as_ref().map(|it| daemon.change_notes(it)).unwrap_or_default();
+        Some(move || cache.of(live, upstream, confirmation, departed, notes))
     }
 
     fn of(
@@ -46,11 +48,13 @@ impl AlertTableCache {
         upstream: Option<Arc<UpstreamSilences>>,
         confirmation: Option<Arc<ConfirmationSummary>>,
         departed: Vec<Arc<str>>,
+        notes: BTreeMap<SmolStr, String>,
     ) -> Arc<AlertTable> {
         let mut newest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_current = |table: &AlertTable| {
             Arc::ptr_eq(&table.source, &live)
                 && table.departed == departed
+                && table.notes == notes
                 && table.upstream.as_ref().map(Arc::as_ptr) == upstream.as_ref().map(Arc::as_ptr)
                 && table.confirmation.as_ref().map(Arc::as_ptr)
                     == confirmation.as_ref().map(Arc::as_ptr)
@@ -59,7 +63,7 @@ impl AlertTableCache {
             Some(table) if is_current(table) => Arc::clone(table),
             _ => {
                 let table = AlertTable::new(live, upstream, confirmation, newest.as_deref());
-                Arc::clone(newest.insert(Arc::new(AlertTable { departed, ..table })))
+                Arc::clone(newest.insert(Arc::new(AlertTable { departed, notes, ..table })))
             }
         }
     }
@@ -79,6 +83,11 @@ pub(super) enum AlertState {
 impl AlertState {
     pub(super) const ALL: [Self; 5] =
         [Self::Firing, Self::Acknowledged, Self::Silenced, Self::Inhibited, Self::Muted];
+
+    /// Returns true if nothing keeps the Alertmanagers from paging.
+    pub(super) const fn is_unmuted(self) -> bool {
+        matches!(self, Self::Firing | Self::Acknowledged)
+    }
 
     pub(super) const fn as_str(self) -> &'static str {
         match self {
@@ -177,6 +186,8 @@ pub(super) struct AlertTable {
     /// The push URLs of the Alertmanagers that have left discovery. The engine keeps an entry's last
     /// ones, so that their successors inherit what is pending.
     pub(super) departed: Vec<Arc<str>>,
+    /// Which changes to silences are local or were rejected, by silence ID.
+    pub(super) notes: BTreeMap<SmolStr, String>,
     /// Parallel to [`StatusView::alerts`].
     pub(super) entries: Vec<Entry>,
     pub(super) rows: Vec<Row>,
@@ -240,20 +251,22 @@ impl AlertTable {
             let states =
                 confirmation.as_ref().map_or(&[][..], |it| it.states.of(&alert.alert.labels));
 
+            let unmuted = if acknowledgement.is_some() {
+                AlertState::Acknowledged
+            } else {
+                AlertState::Firing
+            };
             entries.push(Entry {
                 state: match &held {
                     Some(MuteReason::Silenced(_)) if is_silenced(&live, alert) => {
                         AlertState::Silenced
                     }
-                    Some(MuteReason::Silenced(_)) => {
-                        muted_upstream(states).unwrap_or(AlertState::Firing)
-                    }
+                    Some(MuteReason::Silenced(_)) => muted_upstream(states).unwrap_or(unmuted),
                     Some(MuteReason::Inhibited(_)) => AlertState::Inhibited,
                     None if is_muted => AlertState::Muted,
                     None if let Some(state) = muted_by_copy(live.withheld(alert.id)) => state,
                     None if let Some(state) = muted_upstream(states) => state,
-                    None if acknowledgement.is_some() => AlertState::Acknowledged,
-                    None => AlertState::Firing,
+                    None => unmuted,
                 },
                 held,
                 acknowledgement,
@@ -281,6 +294,7 @@ impl AlertTable {
             },
             responses: ResponseCache::default(),
             departed: Vec::new(),
+            notes: BTreeMap::new(),
             source,
             live,
             upstream,

@@ -84,9 +84,9 @@ struct Summary {
     outside: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     silence: Option<Arc<str>>,
-    /// Why that silence does not mute the Alertmanagers.
+    /// Why that silence, or a change to it, does not apply in the Alertmanagers.
     #[serde(skip_serializing_if = "Option::is_none")]
-    note: Option<&'static str>,
+    note: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<Arc<str>>,
     /// The latest notification or acknowledgement.
@@ -125,7 +125,7 @@ pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notifi
         if is_forwarded || has_both_paths {
             add_alertmanagers(&mut upstream, table, alert);
         }
-        if entry.held.is_none() || entry.state == AlertState::Firing || has_both_paths {
+        if entry.held.is_none() || entry.state.is_unmuted() || has_both_paths {
             add_confirmations(&mut upstream, table.confirmations(alert), alert.facts.as_deref());
         }
     }
@@ -240,8 +240,14 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
                     (Some(silence.ends_at), Some(silence.id.as_str().into()));
             }
             let owners = table.live.delivery.as_ref().map(|it| it.silences().owners());
-            summary.note = owners.and_then(|it| it.reach(silence).note()).or(summary.note);
-            return entry.state == AlertState::Firing;
+            let note = table.notes.get(&silence.id).map(String::as_str);
+            if let Some(note) = note.or_else(|| owners?.reach(silence).note()) {
+                summary.note = Some(note.to_owned());
+            }
+            if entry.state == AlertState::Acknowledged {
+                add_acknowledgement(summaries, entry);
+            }
+            return entry.state.is_unmuted();
         }
         Some(MuteReason::Inhibited(by)) => {
             count(summaries, LineState::Inhibited, by.name());
@@ -260,11 +266,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         count(summaries, state, Arc::clone(by));
     }
 
-    if let Some(acknowledgement) = &entry.acknowledgement {
-        let summary =
-            count(summaries, LineState::Acknowledged, acknowledgement.created_by.as_str());
-        summary.at = summary.at.max(Some(acknowledgement.starts_at));
-    }
+    add_acknowledgement(summaries, entry);
 
     let mut is_forwarded =
         table.live.delivery.is_none() || (alert.is_covered && withheld.is_none());
@@ -292,6 +294,14 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
         count(summaries, LineState::Inhibited, by.name());
     }
     is_forwarded
+}
+
+fn add_acknowledgement(summaries: &mut Summaries, entry: &Entry) {
+    if let Some(acknowledgement) = &entry.acknowledgement {
+        let summary =
+            count(summaries, LineState::Acknowledged, acknowledgement.created_by.as_str());
+        summary.at = summary.at.max(Some(acknowledgement.starts_at));
+    }
 }
 
 /// Adds a receiver's status, which is that of its worst integration. Returns true if notifying is

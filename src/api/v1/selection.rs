@@ -38,6 +38,11 @@ impl Selection {
         Self { matchers, text: String::new(), receiver: None }
     }
 
+    /// The words of the search, in lowercase.
+    pub(super) fn words(&self) -> Vec<&str> {
+        self.text.split_whitespace().collect()
+    }
+
     /// Returns the indexes of the selected alerts.
     pub(super) fn find(&self, table: &AlertTable) -> Result<Vec<usize>, Box<Response>> {
         let started = Instant::now();

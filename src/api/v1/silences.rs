@@ -2,7 +2,7 @@
 //! would match (`GET /api/v1/preview/silence`).
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use http::HeaderMap;
@@ -16,7 +16,9 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Caller, Handle, clock};
 use crate::engine::MuteReason;
-use crate::model::{GettableSilence, MatcherMode, Silence, truncate_for_display, ui_url};
+use crate::model::{
+    GettableSilence, LabelSet, MatcherMode, Matchers, Silence, truncate_for_display, ui_url,
+};
 use crate::views::explain::host;
 
 /// How many alerts a preview lists.
@@ -132,7 +134,7 @@ pub(crate) async fn preview(
     let Some(table) = tables.loader(daemon).await else { return *shutting_down() };
     let entries = daemon.one_alertmanager_per_entry().await;
     let handover = daemon.handover_notice(caller).await;
-    let query = Query::new(query);
+    let (query, relabeling) = (Query::new(query), daemon.relabeling());
     let result = run_query(move || {
         let table = table();
         let selection = Selection::read(&query, mode)?;
@@ -156,6 +158,8 @@ pub(crate) async fn preview(
         let elsewhere: Vec<&str> = elsewhere.map(|url| ui_url(url)).collect();
         let sample = sample.collect::<Vec<_>>();
         let mut body = json!({ "alerts": found.len(), "sample": sample, "elsewhere": elsewhere });
+        let labels = found.iter().map(|index| &table.live.alerts[*index].alert.labels);
+        body["relabeled"] = json!(relabeled(&selection.matchers, labels.flat_map(relabeling)));
         if let Some(handover) = handover {
             body["handover"] = json!(handover);
         } else if table.live.has_both_paths() {
@@ -166,4 +170,14 @@ pub(crate) async fn preview(
         Ok(body.to_string())
     });
     respond(headers, result.await)
+}
+
+/// The names of the labels whose matchers fail on the labels that an Alertmanager has `received`.
+fn relabeled(matchers: &Matchers, received: impl Iterator<Item = LabelSet>) -> BTreeSet<&str> {
+    let mut names = BTreeSet::new();
+    for labels in received {
+        let failing = matchers.iter().filter(|matcher| !matcher.passes_filter(&labels));
+        names.extend(failing.map(|matcher| matcher.name()));
+    }
+    names
 }
