@@ -3,10 +3,12 @@
 //! A checker cannot excuse every documented limit without also excusing new faults. So such a limit
 //! stays a violation, and the number of runs that have it is capped. Any other kind fails at once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// A measurement: `count` of so many `runs` had a violation.
+const MAX_PRINTED_SEEDS: usize = 20;
+
+/// A measurement: so many `runs` had `count` violations.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Rate {
     pub(crate) count: u32,
@@ -21,11 +23,11 @@ impl Rate {
     }
 }
 
-/// The seeds in which each kind of violation occurred.
+/// How often each kind of violation occurred, by seed.
 #[derive(Debug)]
 pub(crate) struct Violations<Kind> {
     runs: u32,
-    seeds: BTreeMap<Kind, BTreeSet<u64>>,
+    seeds: BTreeMap<Kind, BTreeMap<u64, usize>>,
 }
 
 impl<Kind> Default for Violations<Kind> {
@@ -39,9 +41,17 @@ impl<Kind: Debug + Copy + Ord> Violations<Kind> {
     pub(crate) fn add_run(&mut self, seed: u64, found: impl IntoIterator<Item = (Kind, String)>) {
         self.runs += 1;
         for (kind, details) in found {
-            if self.seeds.entry(kind).or_default().insert(seed) {
+            if self.seeds.entry(kind).or_default().insert(seed, 1).is_none() {
                 println!("seed {seed}: {kind:?}: {details}\n");
             }
+        }
+    }
+
+    /// Like [`Self::add_run`], for what is tolerated so often that only its sum is of interest.
+    pub(crate) fn add_counts(&mut self, seed: u64, found: impl IntoIterator<Item = (Kind, usize)>) {
+        self.runs += 1;
+        for (kind, count) in found.into_iter().filter(|(_, count)| *count > 0) {
+            self.seeds.entry(kind).or_default().insert(seed, count);
         }
     }
 
@@ -56,8 +66,9 @@ impl<Kind: Debug + Copy + Ord> Violations<Kind> {
         for (kind, seeds) in &self.seeds {
             let rate = known.iter().find(|(it, _)| it == kind);
             let ceiling = rate.map_or(0, |(_, rate)| rate.ceiling(self.runs));
-            let (count, runs) = (seeds.len(), self.runs);
-            println!("{kind:?}: {count} of {runs} runs, ceiling {ceiling}, seeds {seeds:?}");
+            let (count, runs) = (seeds.values().sum::<usize>(), self.runs);
+            let first = Vec::from_iter(seeds.keys().take(MAX_PRINTED_SEEDS));
+            println!("{kind:?}: {count} in {runs} runs, ceiling {ceiling}, seeds {first:?}");
             if count > ceiling {
                 exceeded.push(*kind);
             }

@@ -134,7 +134,8 @@ fn step_of(disturbance: Disturbance, which: usize, seconds: u64) -> Option<Step>
         | Disturbance::Replace
         | Disturbance::ChangedPassword
         | Disturbance::RuleEngineRestart
-        | Disturbance::RemovedRules => return None,
+        | Disturbance::RemovedRules
+        | Disturbance::RejectedPushes => return None,
     })
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::link::{Condition, LateRequests, Passage, Request, Response, read_late};
+use super::maintenance::Maintenance;
 use super::network::with_times;
 use crate::confirm::{
     ClusterState, Counters, ListedAlert, NoLog, Question, Reading, Series, SeriesCounts,
@@ -14,9 +15,9 @@ use crate::confirm::{
 use crate::engine::dispatch::firing::Firings;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::engine::tests::sim::Sim;
-use crate::engine::{Action, Cluster, DeliveryInput, Input, PlanDefinition, alert_hash};
+use crate::engine::{Action, Cluster, DeliveryInput, Input, Plan, PlanDefinition, alert_hash};
 use crate::model::{
-    Alert, Destination, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute,
+    Alert, Destination, GroupBy, LogEntry, LogKey, NotifiedBy, Silence, Timestamp, UpstreamMute,
 };
 
 pub(crate) const ENTRY: [u8; 16] = [1; 16];
@@ -76,8 +77,13 @@ pub(crate) struct Alertmanager {
     pub(crate) tenant: Option<&'static str>,
     /// The push URL of its successor, while that is listed and does not respond yet.
     pub(super) successor: Option<Arc<str>>,
-    /// Whether its next start lacks the log.
+    /// Whether it has stopped without saving its state.
     pub(super) has_crashed: bool,
+    pub(super) maintenance: Maintenance,
+    /// Set if its status shows another plan than it runs.
+    shown_plan: Option<Arc<Plan>>,
+    /// Before 0.33, its metrics do not show the start delay.
+    pub(crate) hides_start_delay: bool,
     pub(crate) skew: Skew,
     /// `None` while it is down.
     pub(crate) started_at: Option<Timestamp>,
@@ -145,6 +151,9 @@ impl Alertmanager {
             tenant: None,
             successor: None,
             has_crashed: false,
+            maintenance: Maintenance::from_startup(now, Vec::new()),
+            shown_plan: None,
+            hides_start_delay: false,
             skew: Skew::None,
             started_at: Some(now),
             is_frozen: false,
@@ -205,6 +214,24 @@ impl Alertmanager {
             self.forget_firings();
         }
         self.sim.now = self.sim.now.max(now);
+        if self.started_at.is_some() {
+            self.maintain(now);
+        }
+    }
+
+    /// From here on, its status omits `group_by: []`, so that such a route seems to inherit its parent's.
+    pub(crate) fn hide_empty_group_by(&mut self) {
+        let mut shown = self.definition();
+        for route in &mut shown.routes {
+            route.group_by.take_if(|it| matches!(it, GroupBy::Labels(names) if names.is_empty()));
+        }
+        self.shown_plan = Some(Arc::new(Plan::new(shown).unwrap()));
+    }
+
+    /// The plan in its status.
+    pub(super) fn shown_plan(&self) -> Arc<Plan> {
+        let running = self.sim.engine.delivery().plan();
+        Arc::clone(self.shown_plan.as_ref().or(running).unwrap())
     }
 
     /// Returns true once its `--dispatch.start-delay` has passed.
@@ -337,6 +364,7 @@ impl Alertmanager {
     /// old alert at once.
     pub(crate) fn reload_and_flush(&mut self, now: Timestamp) {
         self.advance_to(now);
+        self.drop_collected(now);
         self.reload(&self.definition());
 
         let dispatcher = &mut self.sim.engine.delivery.dispatcher;
@@ -372,11 +400,8 @@ impl Alertmanager {
 
     /// Starts with its log and silences. Alertmanager does not store alerts.
     pub(crate) fn restart(&mut self, now: Timestamp) {
-        let mut state = self.state();
-        if std::mem::take(&mut self.has_crashed) {
-            // The silences are older than its last snapshot.
-            state.retain(|it| matches!(it, DeliveryInput::PeerSilence { .. }));
-        }
+        let has_crashed = std::mem::take(&mut self.has_crashed);
+        let state = if has_crashed { self.maintenance.saved.clone() } else { self.state() };
         self.restart_with(state, now);
     }
 
@@ -387,6 +412,7 @@ impl Alertmanager {
         sim.latencies = std::mem::take(&mut self.sim.latencies);
         sim.failed = std::mem::take(&mut self.sim.failed);
         sim.sent = std::mem::take(&mut self.sim.sent);
+        self.maintenance = Maintenance::from_startup(now, state.clone());
         state.into_iter().for_each(|event| drop(sim.handle(Input::Delivery(event))));
         let before = self.log();
         self.sim = sim;
@@ -450,7 +476,7 @@ impl Alertmanager {
         };
         Ok(Reading {
             started_at: self.reported_start().unwrap(),
-            plan: Arc::clone(self.sim.engine.delivery().plan().unwrap()),
+            plan: self.shown_plan(),
             reports_time_mutes: self.reports_time_mutes,
             state,
             counters: if self.has_metrics { Some(self.first_response()) } else { None },

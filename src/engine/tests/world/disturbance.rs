@@ -31,7 +31,7 @@ pub(crate) enum Disturbance {
     Outage,
     /// Likewise, but a proxy keeps the connection open, and responds with 502.
     OutageBehindProxy,
-    /// Alertmanager is killed, and restarts without its log too.
+    /// Alertmanager is killed, and restarts with the log and the silences of its last maintenance.
     Crash,
     /// A restart behind a proxy, during which no request fails.
     QuickRestart,
@@ -62,6 +62,8 @@ pub(crate) enum Disturbance {
     RuleEngineRestart,
     /// A reload removes rules, whose alerts get no resolve.
     RemovedRules,
+    /// tocsin rejects the rule engine's pushes, as after a changed password.
+    RejectedPushes,
 }
 
 /// Whether a process started before or after the one that it replaces.
@@ -87,7 +89,7 @@ pub(crate) enum Part {
     RuleEngine,
 }
 
-const ALL: [Disturbance; 51] = {
+const ALL: [Disturbance; 52] = {
     use Condition::{Blocked, FailsBadAlert};
     use Disturbance::{Failover, Freeze, Link, Pager, Partition, Tocsin};
     use Response::Status;
@@ -143,11 +145,12 @@ const ALL: [Disturbance; 51] = {
         Pager(Answer::Lost),
         Disturbance::RuleEngineRestart,
         Disturbance::RemovedRules,
+        Disturbance::RejectedPushes,
     ]
 };
 
 impl Disturbance {
-    pub(crate) const ALL: [Self; 51] = ALL;
+    pub(crate) const ALL: [Self; 52] = ALL;
 
     pub(crate) fn all_except(is_excluded: impl Fn(Self) -> bool) -> Vec<Self> {
         ALL.into_iter().filter(|it| !is_excluded(*it)).collect()
@@ -185,7 +188,7 @@ impl Disturbance {
             | Self::ChangedEntry
             | Self::ClockSetBack => Part::Tocsin,
             Self::Pager(_) => Part::Pager,
-            Self::RuleEngineRestart | Self::RemovedRules => Part::RuleEngine,
+            Self::RuleEngineRestart | Self::RemovedRules | Self::RejectedPushes => Part::RuleEngine,
         }
     }
 

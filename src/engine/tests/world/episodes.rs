@@ -57,6 +57,11 @@ impl World {
 
         let second = self.elapsed();
         for episode in episodes.iter().filter(|it| it.period.start == second) {
+            for index in self.replicas(episode) {
+                let replica = &mut self.alertmanagers[index];
+                replica.has_crashed |=
+                    episode.disturbance == Disturbance::Crash && replica.started_at.is_some();
+            }
             self.set_ongoing([&self.ongoing[..], std::slice::from_ref(episode)].concat());
             self.begin(episode);
         }
@@ -108,7 +113,6 @@ impl World {
         for index in self.replicas(episode) {
             let replica = &mut self.alertmanagers[index];
             replica.has_proxy |= episode.disturbance == Disturbance::OutageBehindProxy;
-            replica.has_crashed |= episode.disturbance == Disturbance::Crash;
             let Some(started_at) = replica.started_at.filter(|_| !replica.is_frozen) else {
                 continue;
             };

@@ -11,6 +11,7 @@
 //! | What does a link do to a request? | `link` |
 //! | What does the forwarder's client see? | `network` |
 //! | What does an Alertmanager send, count and list? | `alertmanager` |
+//! | What does it save, and what does it collect? | `maintenance` |
 //! | How does a replica leave and rejoin its cluster? | `cluster` |
 //! | When and how are the Alertmanagers read? | `rounds` |
 //! | What do the views answer? | `views` |
@@ -23,6 +24,7 @@ mod cluster;
 mod disturbance;
 mod episodes;
 mod link;
+mod maintenance;
 mod network;
 mod prometheus;
 mod recovery;
@@ -39,6 +41,7 @@ pub(super) use self::disturbance::{Disturbance, Episode, Order, Part};
 pub(super) use self::link::{
     BAD_ALERT, Condition, LateRequests, Passage, Request, Response, read_late,
 };
+pub(super) use self::maintenance::SAVE_INTERVAL;
 pub(super) use self::network::{STATUS_TIMEOUT, post_result, status_result};
 use self::prometheus::Prometheus;
 pub(super) use self::prometheus::{PROMETHEUS, Rules, TWIN, alert, labels_of};

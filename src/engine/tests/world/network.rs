@@ -128,10 +128,7 @@ impl Client {
     /// A simulated Alertmanager has a plan, and no YAML to put into its status.
     async fn report_config(&self, url: &str) {
         let configured = self.at(url, |it| {
-            let routing = Routing {
-                plan: it.sim.engine.delivery().plan().cloned(),
-                rules: self.rules.clone(),
-            };
+            let routing = Routing { plan: Some(it.shown_plan()), rules: self.rules.clone() };
             Some(Input::Configured { destination: it.destination.clone(), routing: routing.into() })
         });
         if let Some(input) = configured {
@@ -260,7 +257,7 @@ impl Post for Client {
         Box::pin(async move {
             let is_dispatching = |it: &mut Alertmanager| {
                 it.advance_to(this.process.now());
-                it.has_metrics && it.is_dispatching()
+                it.has_metrics && (it.hides_start_delay || it.is_dispatching())
             };
             this.get(&url, timeout).await == Response::Original && this.at(&url, is_dispatching)
         })

@@ -73,7 +73,7 @@ impl World {
                 continue;
             };
             if alertmanager.has(Link::Status) {
-                let plan = Arc::clone(alertmanager.sim.engine.delivery().plan().unwrap());
+                let plan = alertmanager.shown_plan();
                 self.confirmer.configured(&destination, ReadConfig::Understood(plan));
             }
             self.confirmer.read(&destination, alertmanager.read());

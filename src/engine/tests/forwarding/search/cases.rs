@@ -18,12 +18,14 @@ use crate::engine::tests::simulation::notifier::Downtime;
 use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Order, Part, STEP};
 
 const DISTURBANCES: u64 = Disturbance::ALL.len() as u64;
-const PHASES: u64 = 4;
+const PHASES: u64 = 5;
+/// A pair's second disturbance already meets the last phase.
+const EARLY_PHASES: u64 = PHASES - 1;
 pub(super) const SINGLES: u64 = (DISTURBANCES + 1) * PHASES * RECIPES.len() as u64;
-const PAIRS: u64 = DISTURBANCES * DISTURBANCES * PHASES;
+const PAIRS: u64 = DISTURBANCES * DISTURBANCES * EARLY_PHASES;
 const CHAINS: u64 = 1500;
 const JOINT: u64 =
-    (OUTAGES.len() * AT_SENDERS.len() * TIMINGS.len() * RECIPES.len()) as u64 * PHASES;
+    (OUTAGES.len() * AT_SENDERS.len() * TIMINGS.len() * RECIPES.len()) as u64 * EARLY_PHASES;
 pub(super) const CASES: u64 = SINGLES + PAIRS + CHAINS + JOINT;
 
 /// When both sides fail, no one has the whole state. A pair meets too few recipes and timings for that.
@@ -40,14 +42,15 @@ const TIMINGS: [(u64, Range<u64>); 4] =
 /// A restart, an outage that outlasts a resend, a timeout or a firing, and one of over 15m.
 const LENGTHS: [u64; 4] = [25, 150, 9 * MINUTE, 17 * MINUTE];
 
-/// When a disturbance begins: before a firing, during `group_wait`, between two flushes, or between
-/// its end and the next flush.
+/// When a disturbance begins: before a firing, during `group_wait`, between two flushes, between
+/// its end and the next flush, or minutes after that flush.
 fn start_of(phase: u64, setup: &Setup) -> u64 {
     match phase {
         0 => ONSET - 15,
         1 => ONSET + 5,
         2 => Length::Brief.after(ONSET, setup).end + 5,
-        _ => Length::Medium.after(ONSET, setup).end + 10,
+        3 => Length::Medium.after(ONSET, setup).end + 10,
+        _ => Length::Medium.after(ONSET, setup).end + setup.group_interval + 4 * MINUTE,
     }
 }
 
@@ -79,10 +82,27 @@ fn episode(what: Disturbance, period: Range<u64>, setup: &Setup, random: &mut Rn
     Episode::new(what, (may_be_alone && random.bool()).then_some(0), period)
 }
 
+/// Draws the coincidences that independent times would hardly ever produce, and then the alerts.
+fn complete(mut setup: Setup, mut episodes: Vec<Episode>, random: &mut Rng) -> Script {
+    // Alertmanager's maintenance follows the first pages, or just precedes the first disturbance.
+    let first = episodes.first().map_or(ONSET, |it| it.period.start);
+    let after_pages = ONSET + setup.group_wait + STEP;
+    setup.maintenance_at = random.choice([setup.maintenance_at, after_pages, first]).unwrap();
+
+    // tocsin restarts twice within one resend.
+    let restart = episodes.iter().find(|it| matches!(it.disturbance, Disturbance::Tocsin(_)));
+    if let Some(end) = restart.map(|it| it.period.end).filter(|_| random.u8(..3) == 0) {
+        let again = end + STEP..end + 2 * STEP;
+        episodes.push(Episode::new(Disturbance::Tocsin(Downtime::Kill), None, again));
+    }
+
+    Script::with_ending(setup, cast::draw(&setup, &episodes, random), episodes)
+}
+
 fn joint(mut number: u64, random: &mut Rng) -> Script {
     let mut next = |base: usize| digit(&mut number, base as u64) as usize;
     let setup = Setup::random(RECIPES[next(RECIPES.len())], random);
-    let start = start_of(next(PHASES as usize) as u64, &setup);
+    let start = start_of(next(EARLY_PHASES as usize) as u64, &setup);
     let (length, within) = &TIMINGS[next(TIMINGS.len())];
 
     let within = start + within.start..start + within.end;
@@ -90,7 +110,7 @@ fn joint(mut number: u64, random: &mut Rng) -> Script {
         episode(OUTAGES[next(OUTAGES.len())], start..start + length, &setup, random),
         episode(AT_SENDERS[next(AT_SENDERS.len())], within, &setup, random),
     ];
-    Script::with_ending(setup, cast::draw(&setup, random), episodes)
+    complete(setup, episodes, random)
 }
 
 pub(super) fn script(number: u64) -> Script {
@@ -106,7 +126,7 @@ pub(super) fn script(number: u64) -> Script {
         (recipe, phase, Vec::from_iter(of(*rest).copied()))
     } else if number < SINGLES + PAIRS {
         let rest = &mut (number - SINGLES);
-        let (phase, second) = (digit(rest, PHASES), digit(rest, DISTURBANCES));
+        let (phase, second) = (digit(rest, EARLY_PHASES), digit(rest, DISTURBANCES));
         let pair = [*rest, second].map(|index| *of(index).unwrap());
         ((*rest + second * 3 + phase * 7) % recipes, phase, pair.to_vec())
     } else {
@@ -123,5 +143,5 @@ pub(super) fn script(number: u64) -> Script {
         };
         episodes.push(episode(what, period, &setup, random));
     }
-    Script::with_ending(setup, cast::draw(&setup, random), episodes)
+    complete(setup, episodes, random)
 }

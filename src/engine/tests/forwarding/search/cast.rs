@@ -1,12 +1,12 @@
-//! The alerts of a run. Each choice is independent of the others, and of the disturbances.
+//! The alerts of a run. Each choice is independent of the others.
 
 use std::ops::Range;
 
 use fastrand::Rng;
 
-use super::script::{Kind, LASTING, RESOLVE_TIMEOUT, Role, Source};
+use super::script::{Grouping, Kind, LASTING, RESOLVE_TIMEOUT, Role, Source};
 use super::setup::{Recipe, Setup, TENANTS};
-use crate::engine::tests::world::MINUTE;
+use crate::engine::tests::world::{Disturbance, Episode, MINUTE};
 
 /// When most alerts begin. The lasting ones have been paged by then.
 pub(super) const ONSET: u64 = 7 * MINUTE;
@@ -102,16 +102,32 @@ impl Cast<'_> {
         let kinds = [("rule", self.rule()), ("job", Kind::Job), ("event", self.event())];
         for (name, kind) in kinds {
             let (tenant, length) = (self.random.usize(..2), self.any_length());
-            self.add(tenant, name, kind, ONSET, length);
+            let grouping = self.random.choice([Grouping::ByLabel, Grouping::Alone]).unwrap();
+            self.add(tenant, name, kind, ONSET, length).grouping = grouping;
         }
     }
 
     fn add_shared_group(&mut self) {
         let kind = self.rule();
         let kind = self.random.choice([kind, kind, Kind::Job, Kind::Bypass]).unwrap();
+        let grouping = if self.random.u8(..3) == 0 { Grouping::Pooled } else { Grouping::ByLabel };
+        let has_healthy_job = kind == Kind::Bypass && self.random.bool();
         let standing = self.add(1, "standing", kind, 10, Length::Lasting);
-        (standing.group, standing.is_removable) = ("shared".to_owned(), false);
-        self.add_any(1, "joining", ONSET).group = "shared".to_owned();
+        (standing.group, standing.grouping) = ("shared".to_owned(), grouping);
+        (standing.is_removable, standing.has_healthy_job) = (false, has_healthy_job);
+
+        let joining = self.add_any(1, "joining", ONSET);
+        (joining.group, joining.grouping) = ("shared".to_owned(), grouping);
+    }
+
+    /// The inhibitor's rule is edited rather than removed, so that its old alert inhibits the new one.
+    fn add_edited(&mut self, at: u64) {
+        let Some(old) = self.sources.iter().find(|it| it.role == Role::Inhibitor) else { return };
+        if old.is_removable && old.firing_at(at).is_some() {
+            let (alertname, kind) = (old.alertname.clone(), old.kind);
+            let new = self.add(0, "edited", kind, at, Length::Lasting);
+            (new.alertname, new.role, new.is_removable) = (alertname, Role::Target, false);
+        }
     }
 
     fn add_inhibition(&mut self) {
@@ -136,7 +152,7 @@ impl Cast<'_> {
     }
 }
 
-pub(super) fn draw(setup: &Setup, random: &mut Rng) -> Vec<Source> {
+pub(super) fn draw(setup: &Setup, episodes: &[Episode], random: &mut Rng) -> Vec<Source> {
     let mut cast = Cast { setup, random, sources: Vec::new() };
     cast.add_switches();
     cast.add_singles();
@@ -146,6 +162,11 @@ pub(super) fn draw(setup: &Setup, random: &mut Rng) -> Vec<Source> {
         cast.add_silenced()
     } else {
         cast.add_flapping()
+    }
+
+    let removal = episodes.iter().find(|it| it.disturbance == Disturbance::RemovedRules);
+    if let Some(removal) = removal.filter(|_| cast.random.bool()) {
+        cast.add_edited(removal.period.start);
     }
     cast.sources
 }

@@ -9,6 +9,9 @@
 //! | What do the pagers receive? | `run` |
 //! | What is a harm? | `checker` |
 //! | Which harms are no fault of tocsin's? | `exemptions` |
+//! | How often may each be tolerated? | `tally` |
+//! | Does the checker notice a harm? | `tampering` |
+//! | Does an option only add? | `options` |
 //! | Do local routes and a backup disturb each other? | `two_roots` |
 //! | Do the views tell the truth? | `views` |
 //!
@@ -18,6 +21,8 @@ mod cases;
 mod cast;
 pub(super) mod checker;
 mod exemptions;
+mod known_faults;
+mod options;
 mod rule_engine;
 pub(super) mod run;
 pub(super) mod script;
@@ -30,40 +35,52 @@ mod views;
 
 use std::sync::Mutex;
 
+use fastrand::Rng;
+
 use self::cases::{CASES, SINGLES};
+use self::script::Script;
 use self::tally::Tally;
 use crate::seeds;
 
 /// How many cases CI runs. A sample of them runs by default.
-const CI_CASES: u32 = 180;
+const CI_CASES: u32 = 150;
+const SAMPLE_SEED: u64 = 1;
 
-fn search(numbers: impl Iterator<Item = u64> + Send, threads: usize) -> Tally {
-    let (numbers, tally) = (Mutex::new(numbers), Mutex::new(Tally::default()));
+/// Calls `play` with each case's number and script. A long run uses every core.
+fn for_each_case(numbers: impl Iterator<Item = u64>, play: impl Fn(u64, Script) + Sync) {
+    let numbers = Vec::from_iter(numbers);
+    let is_long = numbers.len() > CI_CASES as usize;
+    let threads = if is_long { std::thread::available_parallelism().unwrap().get() } else { 1 };
+
+    let numbers = Mutex::new(numbers.into_iter());
     let next = || numbers.lock().unwrap().next();
     std::thread::scope(|scope| {
         for _ in 0..threads {
-            scope.spawn(|| {
-                while let Some(number) = next() {
-                    let script = cases::script(number);
-                    match std::panic::catch_unwind(|| run::observe(&script)) {
-                        Ok(observed) => tally.lock().unwrap().add(number, &script, &observed),
-                        Err(_) => tally.lock().unwrap().add_panic(number, &script),
-                    }
-                }
-            });
+            scope.spawn(|| std::iter::from_fn(next).for_each(|it| play(it, cases::script(it))));
+        }
+    });
+}
+
+fn search(numbers: impl Iterator<Item = u64>) -> Tally {
+    let tally = Mutex::new(Tally::default());
+    for_each_case(numbers, |number, script| {
+        match std::panic::catch_unwind(|| run::observe(&script)) {
+            Ok(observed) => tally.lock().unwrap().add(number, &script, &observed),
+            Err(_) => tally.lock().unwrap().add_panic(number, &script),
         }
     });
     tally.into_inner().unwrap()
 }
 
-/// Half of these have one disturbance. The stride is a prime, so that it meets all of them.
-fn spread(count: u32) -> impl Iterator<Item = u64> {
-    (0..u64::from(count)).map(|index| index * 7919 % if index % 2 == 0 { SINGLES } else { CASES })
+/// Half of these have one disturbance.
+fn sample(count: u32) -> impl Iterator<Item = u64> {
+    let mut random = Rng::with_seed(SAMPLE_SEED);
+    (0..count).map(move |index| random.u64(..if index % 2 == 0 { SINGLES } else { CASES }))
 }
 
 #[test]
 fn no_harm_is_tocsins_fault() {
-    let tally = search(spread(seeds::count(CI_CASES)), 1);
+    let tally = search(sample(seeds::count(CI_CASES)));
     tally.assert_clean();
     if !seeds::is_sample() {
         insta::assert_snapshot!("repeats", tally.repeats(), "repeats and reopened incidents");
@@ -84,7 +101,7 @@ fn selected(usual: impl Iterator<Item = u64>) -> impl Iterator<Item = u64> {
 #[test]
 #[ignore = "long"]
 fn long_search() {
-    let tally = search(selected(0..CASES), std::thread::available_parallelism().unwrap().get());
-    println!("{}\n\n{}", tally.repeats(), tally.excuses());
+    let tally = search(selected(0..CASES));
+    println!("{}", tally.repeats());
     tally.assert_clean();
 }

@@ -10,7 +10,7 @@ use crate::remote::prometheus::RuleState;
 
 /// Prometheus resends at the first evaluation after a minute.
 const RESEND_INTERVAL: u64 = 75;
-const RESOLVED_RETENTION: u64 = 15 * MINUTE;
+pub(super) const RESOLVED_RETENTION: u64 = 15 * MINUTE;
 /// The second of a pair evaluates this much later.
 const TWIN_LAG: u64 = 10;
 
@@ -71,7 +71,7 @@ impl<'a> RuleEngine<'a> {
 
     /// What a poll reads. `None` while it is down.
     pub(super) fn rules(&self, second: u64) -> Option<Vec<(String, RuleState)>> {
-        let rule = |source: &Source| Some((source.name.clone(), self.state(source, second)?));
+        let rule = |source: &Source| Some((source.alertname.clone(), self.state(source, second)?));
         (!self.is_down(second)).then(|| self.script.sources.iter().filter_map(rule).collect())
     }
 

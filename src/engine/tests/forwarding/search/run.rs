@@ -35,7 +35,7 @@ pub(crate) struct Played {
     pub(super) backup: Vec<Message>,
     /// Each summary of `PagesMissed`, with its time.
     pub(super) missed: Vec<(u64, String)>,
-    /// The firings that tocsin has accepted, by their source's name and their index.
+    /// The firings that tocsin has learned of, by their source's name and their index.
     pub(super) accepted: BTreeSet<(String, usize)>,
     /// When an Alertmanager has applied each alert.
     pub(super) forwarded: Vec<(u64, String)>,
@@ -90,7 +90,7 @@ struct Run<'a> {
     world: World,
     played: Played,
     /// The events that wait for tocsin: in the spool, in its socket, or for their sender's retry.
-    events: Vec<(&'a Source, Push)>,
+    events: Vec<(Source, Push)>,
     /// The pushes in the first rule engine's queue.
     queued: Vec<Vec<(usize, Alert)>>,
 }
@@ -173,6 +173,10 @@ impl<'a> Run<'a> {
     fn push_rules(&mut self, sidecar: usize, alerts: Vec<(usize, Alert)>, second: u64) {
         let mut pushes = vec![alerts];
         if sidecar == 0 {
+            if self.script.periods_of(Disturbance::RejectedPushes).any(|it| it.contains(&second)) {
+                return;
+            }
+
             let mut stalls = self.script.periods_of(Disturbance::FailsToStart);
             if stalls.any(|it| (it.start.midpoint(it.end)..it.end).contains(&second)) {
                 return self.queued.append(&mut pushes);
@@ -198,10 +202,13 @@ impl<'a> Run<'a> {
     fn send_events(&mut self, second: u64) {
         let (script, now) = (self.script, self.world.now());
         for (index, source) in script.sources.iter().enumerate() {
-            match senders::push(script, source, second) {
-                Some(push) if self.path == Path::Tocsin => self.events.push((source, push)),
-                Some(push) => self.push_directly(&[(index, push.alert(source, false, now))]),
-                None => {}
+            let own = senders::push(script, source, second).map(|it| (source.clone(), it));
+            for (source, push) in own.into_iter().chain(senders::success(script, source, second)) {
+                if self.path == Path::Tocsin {
+                    self.events.push((source, push));
+                } else {
+                    self.push_directly(&[(index, push.alert(&source, false, now))]);
+                }
             }
         }
 
@@ -211,7 +218,7 @@ impl<'a> Run<'a> {
                 let listener = if has_socket { Listener::Socket } else { Listener::Port };
                 self.push_to_tocsin(
                     0,
-                    vec![push.alert(source, true, now)],
+                    vec![push.alert(&source, true, now)],
                     (Pusher::Script, listener),
                 );
             }
@@ -220,8 +227,12 @@ impl<'a> Run<'a> {
 
     fn push_to_tocsin(&mut self, sidecar: usize, alerts: Vec<Alert>, from: (Pusher, Listener)) {
         let (now, is_running) = (self.world.now(), self.world.sidecar_at(sidecar).down.is_none());
-        for alert in alerts.iter().filter(|it| is_running && !it.is_resolved_at(now)) {
-            let source = self.script.sources.iter().find(|it| it.name == alert.name()).unwrap();
+        for alert in alerts.iter().filter(|it| is_running && name_of(it) != senders::HEALTHY) {
+            let source = self.script.sources.iter().find(|it| it.name == name_of(alert)).unwrap();
+            // On the only path, a rule's resolve proves its firing.
+            if alert.is_resolved_at(now) && !(source.is_rule() && self.script.setup.has_grace()) {
+                continue;
+            }
             let began_at = alert.starts_at.min(now).since(START).as_secs();
             let firing = source.firings.iter().rposition(|it| it.start <= began_at).unwrap();
             self.played.accepted.insert((source.name.clone(), firing));
@@ -307,15 +318,24 @@ impl<'a> Run<'a> {
             }
 
             for (at, .., alerts) in accepted {
-                forwarded.extend(alerts.iter().map(|it| (seconds(*at), it.name().to_owned())));
+                forwarded.extend(alerts.iter().map(|it| (seconds(*at), name_of(it).to_owned())));
             }
             let alerts = accepted.iter().flat_map(|(.., alerts)| alerts);
             let late = alerts.filter(|it| it.is_marked_late());
-            sent_late.extend(late.map(|it| it.name().to_owned()));
+            sent_late.extend(late.map(|it| name_of(it).to_owned()));
         }
         pager.sort_by_key(|it| (it.at, it.flushed_at));
         switch.sort_by_key(|it| it.at);
     }
+}
+
+/// Its source's name. tocsin's own alerts have none.
+fn name_of(alert: &Alert) -> &str {
+    alert.labels.get("name").unwrap_or_else(|| alert.name())
+}
+
+fn group_of(alert: &Alert) -> Option<&str> {
+    alert.labels.get("pool").or_else(|| alert.labels.get("group"))
 }
 
 fn seconds(at: Timestamp) -> u64 {
@@ -324,7 +344,7 @@ fn seconds(at: Timestamp) -> u64 {
 
 fn firing(sim: &Sim) -> BTreeSet<String> {
     let firing = sim.engine.alerts().iter().filter(|it| it.fires(Audience::Routes, sim.now));
-    firing.map(|it| it.alert.name().to_owned()).collect()
+    firing.map(|it| name_of(&it.alert).to_owned()).collect()
 }
 
 /// `None` unless it is confirmed, and about the script's alerts.
@@ -336,8 +356,7 @@ fn message(sent: &Sent, tenant: Option<&'static str>, clock_offset: Duration) ->
         at: seconds(*at + clock_offset),
         flushed_at: seconds(notification.at + clock_offset),
         tenant,
-        group: if notification.backup { first.name() } else { first.labels.get("group")? }
-            .to_owned(),
-        alerts: alerts.map(|it| (it.name().to_owned(), !notification.is_resolved(it))).collect(),
+        group: if notification.backup { name_of(first) } else { group_of(first)? }.to_owned(),
+        alerts: alerts.map(|it| (name_of(it).to_owned(), !notification.is_resolved(it))).collect(),
     })
 }

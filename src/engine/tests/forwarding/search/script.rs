@@ -46,11 +46,27 @@ pub(crate) enum Role {
     Switch,
 }
 
+/// How Alertmanager's routes group an alert.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Grouping {
+    /// `group_by: [group]`
+    ByLabel,
+    /// `group_by: []`, which the status hides. The label `group` then differs within the group.
+    Pooled,
+    /// `group_by: ["..."]`
+    Alone,
+}
+
 /// One alert, and the periods in which its problem exists.
 #[derive(Debug, Clone)]
 pub(crate) struct Source {
     pub(crate) name: String,
+    /// It differs from `name` only for the alert of an edited rule.
+    pub(crate) alertname: String,
     pub(crate) group: String,
+    pub(crate) grouping: Grouping,
+    /// Whether a job that never fails reports its successes in this group.
+    pub(crate) has_healthy_job: bool,
     pub(crate) kind: Kind,
     pub(crate) role: Role,
     pub(crate) tenant: Option<&'static str>,
@@ -63,7 +79,10 @@ impl Source {
     pub(crate) fn new(name: &str, group: &str, kind: Kind, firing: Range<u64>) -> Self {
         Self {
             name: name.to_owned(),
+            alertname: name.to_owned(),
             group: group.to_owned(),
+            grouping: Grouping::ByLabel,
+            has_healthy_job: false,
             kind,
             role: Role::Plain,
             tenant: None,
@@ -80,9 +99,20 @@ impl Source {
             Role::Target => Some("target"),
             Role::Switch => Some("switch"),
         };
-        let own = [("alertname", &*self.name), ("name", &self.name), ("group", &self.group)];
-        let tenant = self.tenant.filter(|_| has_tenant).map(|it| (TENANT_LABEL, it));
-        own.into_iter().chain(role.map(|it| ("role", it))).chain(tenant).collect()
+        let (group, route) = match self.grouping {
+            Grouping::ByLabel => (&self.group, None),
+            Grouping::Pooled => (&self.name, Some("pooled")),
+            Grouping::Alone => (&self.group, Some("alone")),
+        };
+        let own = [("alertname", &*self.alertname), ("name", &self.name), ("group", group)];
+        let optional = [
+            ("role", role),
+            ("route", route),
+            ("pool", (self.grouping == Grouping::Pooled).then_some(&*self.group)),
+            (TENANT_LABEL, self.tenant.filter(|_| has_tenant)),
+        ];
+        let optional = optional.into_iter().filter_map(|(name, value)| Some((name, value?)));
+        own.into_iter().chain(optional).collect()
     }
 
     pub(super) fn is_rule(&self) -> bool {
@@ -171,9 +201,13 @@ impl fmt::Display for Script {
             let replica = replica.map(|it| format!(" at replica {it}")).unwrap_or_default();
             writeln!(f, "  {period:?} {disturbance:?}{replica}")?;
         }
-        for source @ Source { name, group, kind, role, firings, .. } in &self.sources {
+        for source @ Source { name, group, grouping, kind, role, firings, .. } in &self.sources {
+            let job = if source.has_healthy_job { " with a healthy job" } else { "" };
             let removed = if self.removal(source).is_some() { ", removed" } else { "" };
-            writeln!(f, "  {name} in {group}: {kind:?}, {role:?}{removed}, {firings:?}")?;
+            writeln!(
+                f,
+                "  {name} in {group} ({grouping:?}){job}: {kind:?}, {role:?}{removed}, {firings:?}"
+            )?;
         }
         Ok(())
     }

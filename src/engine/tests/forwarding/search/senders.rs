@@ -10,9 +10,12 @@ use crate::engine::tests::world::MINUTE;
 use crate::model::{Alert, MatcherMode, Timestamp, decode_alerts};
 use crate::spool::RESOLVE_MARGIN;
 
+pub(super) const HEALTHY: &str = "healthy";
 const DAY: u64 = 24 * 60 * MINUTE;
 /// An event without `endsAt` is repeated this often.
-const REPEAT_INTERVAL: u64 = 2 * MINUTE;
+pub(super) const REPEAT_INTERVAL: u64 = 2 * MINUTE;
+
+const HEALTHY_INTERVAL: u64 = 45;
 
 /// The times in one push.
 #[derive(Clone, Copy)]
@@ -42,6 +45,16 @@ pub(super) fn push(script: &Script, source: &Source, second: u64) -> Option<Push
         Kind::OpenEnded { .. } if second == start => push(None, None),
         _ => None,
     }
+}
+
+/// The success that a healthy job in the group of `source` reports in this second.
+pub(super) fn success(script: &Script, source: &Source, second: u64) -> Option<(Source, Push)> {
+    let is_due = second.is_multiple_of(HEALTHY_INTERVAL) && second < script.pause_start();
+    (source.has_healthy_job && is_due).then(|| {
+        let (name, kind) = (HEALTHY.to_owned(), Kind::Shortened);
+        let job = Source { alertname: name.clone(), name, kind, ..source.clone() };
+        (job, Push { starts_at: None, ends_at: Some(second) })
+    })
 }
 
 impl Push {

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::engine::tests::sim::{matcher, plan, receiver, root, secs};
+use crate::engine::tests::sim::{START, matcher, plan, receiver, root, secs};
 use crate::engine::tests::world::{MINUTE, Rules, Skew, World};
 use crate::engine::{InhibitRuleDefinition, PlanDefinition, RouteDefinition};
+use crate::model::GroupBy;
 
 pub(crate) const TENANTS: [&str; 2] = ["a", "b"];
 /// The receiver that stands for a dead man's switch. The pager is `team`.
@@ -54,11 +55,19 @@ pub(super) const RECIPES: [(Recipe, Own); 10] = [
 pub(crate) struct Setup {
     pub(crate) recipe: Recipe,
     pub(crate) own: Own,
+    /// `--prometheus.url`
+    pub(crate) is_polled: bool,
+    /// `--delivery.pagers`, which a backup always has.
+    pub(crate) names_pagers: bool,
     pub(crate) replicas: u32,
     pub(crate) is_clustered: bool,
     pub(crate) group_wait: u64,
     pub(crate) group_interval: u64,
     pub(crate) start_delay: u64,
+    /// Whether the Alertmanagers are older than 0.33.
+    pub(crate) hides_start_delay: bool,
+    /// When they first collect their resolved alerts. They also save their state then.
+    pub(crate) maintenance_at: u64,
     pub(crate) skew: Skew,
     /// How long after a partition a replica rejoins its cluster.
     pub(crate) rejoins_after: u64,
@@ -70,11 +79,15 @@ impl Setup {
         Self {
             recipe,
             own,
+            is_polled: matches!(recipe, Recipe::PolledOnlyPath | Recipe::Beside | Recipe::Pair),
+            names_pagers: false,
             replicas,
             is_clustered: true,
             group_wait: 30,
             group_interval: 5 * MINUTE,
             start_delay: 0,
+            hides_start_delay: false,
+            maintenance_at: 30 * MINUTE,
             skew: Skew::None,
             rejoins_after: 10,
         }
@@ -89,20 +102,18 @@ impl Setup {
             is_clustered: replicas > 1 || (recipe != Recipe::Tenants && random.bool()),
             group_wait,
             group_interval,
-            start_delay: if random.u8(..4) == 0 { 90 } else { 0 },
+            start_delay: random.choice([0, 0, 0, 0, 0, 90, 90, 200]).unwrap(),
+            hides_start_delay: random.u8(..4) == 0,
+            maintenance_at: random.u64(1..=30 * MINUTE),
             skew: [Skew::None, Skew::None, Skew::Behind(by), Skew::Ahead(by)][random.usize(..4)],
             rejoins_after: random.u64(0..=10),
             ..Self::new(recipe, own, replicas)
         }
     }
 
-    pub(super) fn is_polled(&self) -> bool {
-        matches!(self.recipe, Recipe::PolledOnlyPath | Recipe::Beside | Recipe::Pair)
-    }
-
     /// Returns true if tocsin knows that it is the rule engine's only path.
     pub(super) fn has_grace(&self) -> bool {
-        matches!(self.recipe, Recipe::Socket | Recipe::PolledOnlyPath | Recipe::Pair)
+        self.recipe == Recipe::Socket || (self.is_polled && self.recipe != Recipe::Beside)
     }
 
     /// How long the last replica waits for its turn.
@@ -124,14 +135,23 @@ impl Setup {
             repeat_interval: Some(secs(MINUTE / 2)),
             ..RouteDefinition::default()
         };
+        let grouped = |route: &str, group_by| RouteDefinition {
+            matchers: vec![matcher(&format!("route={route}"))],
+            group_by: Some(group_by),
+            ..RouteDefinition::default()
+        };
+        let (pooled, alone) =
+            (grouped("pooled", GroupBy::Labels(Vec::new())), grouped("alone", GroupBy::All));
         let inhibition = InhibitRuleDefinition {
             source_matchers: vec![matcher("role=inhibitor")],
             target_matchers: vec![matcher("role=target")],
             ..InhibitRuleDefinition::default()
         };
 
-        let mut routes =
-            PlanDefinition { inhibit_rules: vec![inhibition], ..plan(vec![pages, switch]) };
+        let mut routes = PlanDefinition {
+            inhibit_rules: vec![inhibition],
+            ..plan(vec![pages, switch, pooled, alone])
+        };
         routes.receivers.push(receiver(SWITCH, if feeds { &[false] } else { &[] }));
         routes
     }
@@ -150,7 +170,7 @@ impl Setup {
         });
         if !has_tocsin {
             world.remove_sidecar();
-        } else if self.is_polled() {
+        } else if self.is_polled {
             world.poll_prometheus();
             if self.recipe == Recipe::Pair {
                 world.poll_twin();
@@ -167,7 +187,9 @@ impl Setup {
         for index in 0..world.alertmanagers.len() {
             let replica = &mut world.alertmanagers[index];
             (replica.flushes_at_once, replica.keeps_batch) = (true, true);
-            replica.has_metrics = true;
+            (replica.has_metrics, replica.hides_start_delay) = (true, self.hides_start_delay);
+            replica.hide_empty_group_by();
+            replica.collect_first_at(START + secs(self.maintenance_at));
             (replica.is_clustered, replica.skew) = (self.is_clustered, self.skew);
             if !self.is_clustered {
                 world.leave_cluster(index);
@@ -179,10 +201,13 @@ impl Setup {
         if matches!(self.own, Own::LocalRoutes | Own::Both) {
             world.local_routes = Some(self.routes(false));
         }
-        if matches!(self.own, Own::Backup | Own::Both) {
-            (world.has_backup, world.flags.confirm) = (true, true);
+        world.has_backup = matches!(self.own, Own::Backup | Own::Both);
+        if world.has_backup || self.names_pagers {
+            world.flags.confirm = true;
             world.flags.pagers = Some("team/webhook".parse().unwrap());
-            world.backup = plan(vec![root(&["alertname"])]);
+        }
+        if world.has_backup {
+            world.backup = plan(vec![root(&["name"])]);
             world.backup.routes[0].group_interval = Some(secs(MINUTE));
             world.backup.routes[0].receiver = Some("sms".into());
             world.backup.receivers[0].name = "sms".into();
@@ -193,7 +218,7 @@ impl Setup {
         }
         let limits = world.flags.store();
         world.sidecars().for_each(|it| it.engine.limits = limits.clone());
-        world.prometheus.lists_only_tocsin = self.has_grace();
+        world.prometheus.lists_only_tocsin = self.recipe != Recipe::Beside;
         world.prometheus.rules = [(); 2].map(|()| Some(Rules::default()));
     }
 }

@@ -1,19 +1,35 @@
-//! Sums up the runs of a search.
+//! Sums up the runs of a search, and caps all that it tolerates.
+//!
+//! Raise a ceiling only in a commit of its own, which says why.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::cases::CASES;
 use super::checker::{check, repeats};
 use super::exemptions::{Cause, cause_of};
+use super::known_faults::{Fault, fault_of};
 use super::run::Observed;
 use super::script::Script;
+use crate::engine::tests::simulation::ceilings::{Rate, Violations};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Tolerated {
+    /// A run in which this exemption has excused a harm.
+    Excused(Cause),
+    Expected(Fault),
+    Repeat,
+    ReopenedIncident,
+}
+
+/// The counts of `long_search`.
+const CEILINGS: &[(Tolerated, u32)] = &[];
 
 #[derive(Default)]
 pub(super) struct Tally {
     runs: usize,
     /// By case: its script, and the harms that no exemption covers.
     failures: BTreeMap<u64, String>,
-    /// How many runs each exemption has excused.
-    excused: BTreeMap<Cause, usize>,
+    tolerated: Violations<Tolerated>,
     /// By the first disturbance: the runs, and the repeats and reopenings with direct pushes and with tocsin.
     repeats: BTreeMap<String, [usize; 5]>,
 }
@@ -24,12 +40,12 @@ impl Tally {
 
         let (mut causes, mut lines) = (BTreeSet::new(), Vec::new());
         for finding in &check(script, observed) {
-            match cause_of(finding) {
+            let expected = || fault_of(finding).map(Tolerated::Expected);
+            match cause_of(finding).map(Tolerated::Excused).or_else(expected) {
                 Some(cause) => drop(causes.insert(cause)),
                 None => lines.push(format!("! {finding}\n")),
             }
         }
-        causes.into_iter().for_each(|cause| *self.excused.entry(cause).or_default() += 1);
         if !lines.is_empty() {
             self.failures.insert(number, format!("case {number}: {script}{}", lines.concat()));
         }
@@ -41,6 +57,9 @@ impl Tally {
         for (sum, count) in sums.iter_mut().zip([1, direct[0], tocsin[0], direct[1], tocsin[1]]) {
             *sum += count;
         }
+
+        let duplicates = [Tolerated::Repeat, Tolerated::ReopenedIncident].into_iter().zip(tocsin);
+        self.tolerated.add_counts(number, causes.into_iter().map(|it| (it, 1)).chain(duplicates));
     }
 
     /// An assertion of the world has failed, such as that the journal restores the state.
@@ -50,8 +69,12 @@ impl Tally {
     }
 
     pub(super) fn assert_clean(&self) {
-        let Some(first) = self.failures.keys().next() else { return };
         self.failures.values().for_each(|failure| println!("{failure}"));
+        let rate = |count| Rate { count, runs: CASES as u32 };
+        let ceilings = Vec::from_iter(CEILINGS.iter().map(|(kind, count)| (*kind, rate(*count))));
+        self.tolerated.assert_within(&ceilings);
+
+        let Some(first) = self.failures.keys().next() else { return };
         panic!(
             "{} of {} cases have failed. To repeat one, run:\n\
              TOCSIN_CASES={first} cargo test --lib long_search -- --ignored",
@@ -67,12 +90,5 @@ impl Tally {
         let header = ["runs", "repeats", "tocsin", "reopened", "tocsin"].map(String::from);
         let rows = self.repeats.iter().map(|(name, sums)| row(name, sums.map(|it| it.to_string())));
         Vec::from_iter(std::iter::once(row("First disturbance", header)).chain(rows)).join("\n")
-    }
-
-    pub(super) fn excuses(&self) -> String {
-        let line = |(cause, runs): (&Cause, &usize)| {
-            format!("{cause:?}: {runs} runs, {:.2}%\n", *runs as f64 * 100.0 / self.runs as f64)
-        };
-        self.excused.iter().map(line).collect()
     }
 }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::cases::{self, CASES};
 use super::run::{Message, Played, play};
+use super::sample;
 use super::script::{Kind, Script, Source};
 use super::setup::{Own, Recipe, Setup};
-use super::spread;
 use crate::engine::tests::world::{Disturbance, Episode};
 use crate::seeds;
 
@@ -63,7 +63,7 @@ fn assert_same(numbers: impl Iterator<Item = u64>) {
 
 #[test]
 fn each_root_notifies_as_if_it_were_alone() {
-    assert_same(spread(seeds::count(40)));
+    assert_same(sample(seeds::count(40)));
 }
 
 #[test]

@@ -8,13 +8,19 @@ use serde_json::Value;
 
 use super::cases::{self, CASES};
 use super::run::{Message, Played, watch};
+use super::sample;
 use super::script::{Kind, Role, Script};
 use super::setup::{Own, Recipe};
-use super::spread;
 use crate::engine::tests::sim::START;
+use crate::engine::tests::simulation::ceilings::{Rate, Violations};
 use crate::engine::tests::world::{Condition, Disturbance, MINUTE, STEP, Views, World};
 use crate::model::Timestamp;
 use crate::seeds;
+
+/// The share of runs with an answer that is unknown, or that denies a page which a fault has hidden.
+const CEILINGS: [(&str, Rate); 2] =
+    [("unknown", Rate { count: 0, runs: 1 }), (UNSEEN_PAGE, Rate { count: 0, runs: 1 })];
+const UNSEEN_PAGE: &str = "wrong: a page went unseen";
 
 /// What the views have said of one firing.
 #[derive(Debug, Clone)]
@@ -264,7 +270,7 @@ fn interview(script: &Script) -> Interview {
 
     for said in interview.said.iter_mut().filter(|it| !it.is_true(script, &played)) {
         if may_hide_page(script, said) && said.has_reached(&played.pager) {
-            said.outcome = "wrong: a page went unseen".to_owned();
+            said.outcome = UNSEEN_PAGE.to_owned();
         } else {
             interview.contradictions.push(format!("The receivers contradict {said:?}"));
         }
@@ -275,6 +281,7 @@ fn interview(script: &Script) -> Interview {
 /// Returns how often each outcome was the answer.
 fn assert_agreement(numbers: impl Iterator<Item = u64>) -> BTreeMap<String, usize> {
     let (mut failures, mut counts) = (Vec::new(), BTreeMap::new());
+    let mut tolerated = Violations::default();
     for number in numbers {
         let mut script = cases::script(number);
         // This history has no `prometheus.yml`, by which it would tell a tenant's rule from another drop.
@@ -283,9 +290,11 @@ fn assert_agreement(numbers: impl Iterator<Item = u64>) -> BTreeMap<String, usiz
         }
         // The history's times would no longer be the receivers'.
         script.episodes.retain(|it| it.disturbance != Disturbance::ClockSetBack);
-        script.sources.retain(|it| it.kind != Kind::Bypass);
+        script.sources.retain(|it| it.kind != Kind::Bypass && it.alertname == it.name);
 
         let Interview { said, contradictions } = interview(&script);
+        let has = |outcome| usize::from(said.iter().any(|it| it.outcome == outcome));
+        tolerated.add_counts(number, CEILINGS.map(|(outcome, _)| (outcome, has(outcome))));
         said.into_iter().for_each(|it| *counts.entry(it.outcome).or_default() += 1);
         if !contradictions.is_empty() {
             failures.push(format!("case {number}: {script}{}", contradictions.join("\n")));
@@ -293,12 +302,13 @@ fn assert_agreement(numbers: impl Iterator<Item = u64>) -> BTreeMap<String, usiz
     }
     println!("{counts:#?}");
     assert!(failures.is_empty(), "{} cases:\n{}", failures.len(), failures.join("\n\n"));
+    tolerated.assert_within(&CEILINGS);
     counts
 }
 
 #[test]
 fn every_view_gives_the_same_true_answer() {
-    let counts = assert_agreement(spread(seeds::count(16)));
+    let counts = assert_agreement(sample(seeds::count(16)));
     assert!(counts.contains_key("forwarded"), "{counts:?}");
 }
 

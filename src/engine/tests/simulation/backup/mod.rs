@@ -246,7 +246,8 @@ fn step_of(
         | Disturbance::Replace
         | Disturbance::ChangedPassword
         | Disturbance::RuleEngineRestart
-        | Disturbance::RemovedRules => return None,
+        | Disturbance::RemovedRules
+        | Disturbance::RejectedPushes => return None,
     })
 }
 

@@ -49,7 +49,7 @@ impl Story<'_> {
         let is_due = pager.due_pages().any(|(index, due)| index == 0 && due.at <= deadline)
             && self.source.kind != Kind::Bypass
             && deadline < period.end.min(firing.end);
-        (is_due && pager.paged_at(0).is_none_or(|at| at > deadline))
+        (is_due && [&pager, self].iter().all(|it| it.paged_at(0).is_none_or(|at| at > deadline)))
             .then_some((Harm::LateBackupPage, deadline))
     }
 

@@ -22,7 +22,8 @@ pub(super) const GRACE: u64 = 15 * MINUTE;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Harm {
-    /// The undisturbed Alertmanager pages for an accepted firing, and no one else does.
+    /// The undisturbed Alertmanager pages for an accepted firing, and this receiver gets no page. For
+    /// the backup, a page at the pager or a `PagesMissed` is enough.
     LostPage,
     /// It pages, but later than the faults explain.
     LatePage,
@@ -30,7 +31,7 @@ pub(crate) enum Harm {
     FalseResolve,
     /// Likewise, although the grace should have kept it open, whatever direct pushes do.
     GraceIgnored,
-    /// A removed rule's incident closes later than with direct pushes.
+    /// A removed rule's incident closes later than with direct pushes, or an event's long after its end.
     LateResolve,
     /// An incident is open at the end of the pause, or of the run.
     OpenIncident,
@@ -96,7 +97,9 @@ impl Story<'_> {
                 [self.pages(), self.forwarding(), self.resolves(), self.crossings()].concat()
             }
             (_, Receiver::Local) => [self.pages(), self.resolves()].concat(),
-            (_, Receiver::Backup) => [self.backup_pages(), self.resolves()].concat(),
+            (_, Receiver::Backup) => {
+                [self.missing_pages(), self.backup_pages(), self.resolves()].concat()
+            }
         }
     }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::Harm;
 use super::story::{Notice, Receiver, Story};
 use crate::engine::tests::forwarding::search::script::{Kind, Role, Source, VALIDITY};
-use crate::engine::tests::forwarding::search::setup::{Own, Recipe};
+use crate::engine::tests::forwarding::search::setup::Recipe;
 use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Part, STEP};
 
 /// How long `PagesMissed` may take to name one more alert.
@@ -13,10 +13,14 @@ const MISSED_PAGES_INTERVAL: u64 = 17 * MINUTE;
 
 impl Story<'_> {
     pub(super) fn pages(&self) -> Vec<(Harm, u64)> {
-        let mut harms = Vec::from_iter(self.needless_pages());
+        self.needless_pages().chain(self.missing_pages()).collect()
+    }
+
+    pub(super) fn missing_pages(&self) -> Vec<(Harm, u64)> {
+        let mut harms = Vec::new();
         for (index, due) in self.due_pages() {
             let start = self.firings[index].start;
-            match self.paged_at(index) {
+            match self.told_at(index) {
                 None => harms.push((Harm::LostPage, start + 1)),
                 Some(at) if at > self.deadline(start, due) => {
                     harms.push((Harm::LatePage, start + 1))
@@ -28,7 +32,7 @@ impl Story<'_> {
     }
 
     /// The firings that are due a page, each by its index, and with the undisturbed Alertmanager's page.
-    pub(super) fn due_pages(&self) -> impl Iterator<Item = (usize, Notice)> {
+    pub(crate) fn due_pages(&self) -> impl Iterator<Item = (usize, Notice)> {
         (0..self.firings.len()).filter_map(|index| {
             let next = self.firings.get(index + 1).map_or(u64::MAX, |it| it.start);
             let period = self.firings[index].start..next;
@@ -48,9 +52,9 @@ impl Story<'_> {
         start..if start < ending { ending } else { u64::MAX }
     }
 
-    /// When someone was first told of this firing. An incident that is still open from the previous
+    /// When this receiver was first told of the firing. An incident that is still open from the previous
     /// one counts, except after the pause.
-    pub(super) fn paged_at(&self, index: usize) -> Option<u64> {
+    pub(crate) fn paged_at(&self, index: usize) -> Option<u64> {
         let window = self.window(index);
         // A replica that waits for its turn may open it a moment later.
         let times = [window.start, window.start + self.script.setup.peer_wait()];
@@ -59,15 +63,20 @@ impl Story<'_> {
         // So may the retry of an earlier flush, while this firing lasts.
         let retry = self.received.pages().find(|it| self.firings[index].contains(&it.at));
         let pages = self.received.page_in(&window).into_iter().chain(retry).map(|it| it.at);
-        let own = is_open.then_some(window.start).or_else(|| pages.min());
-        if self.receiver != Receiver::Pager || self.script.setup.own != Own::Backup {
-            return own;
+        is_open.then_some(window.start).or_else(|| pages.min())
+    }
+
+    /// Likewise, but the backup need not be told what the pager was.
+    fn told_at(&self, index: usize) -> Option<u64> {
+        if self.receiver != Receiver::Backup {
+            return self.paged_at(index);
         }
 
         let named =
-            self.observed.tocsin.missed.iter().filter(|it| it.1.contains(&self.source.name));
-        let missed = named.map(|it| it.0).find(|at| window.contains(at));
-        [own, missed, self.at(Receiver::Backup).paged_at(index)].into_iter().flatten().min()
+            self.observed.tocsin.missed.iter().filter(|it| it.1.contains(&self.source.alertname));
+        let missed = named.map(|it| it.0).find(|at| self.window(index).contains(at));
+        let pager = self.at(Receiver::Pager).paged_at(index);
+        [self.paged_at(index), missed, pager].into_iter().flatten().min()
     }
 
     /// Without a fault, a page is on time. Otherwise it comes with the first flush after the recovery.
@@ -79,7 +88,7 @@ impl Story<'_> {
 
         // A late inhibitor waits for its live targets, and the late ones wait for it.
         let waits = if matches!(self.source.role, Role::Inhibitor | Role::Target) { 3 } else { 1 };
-        let report = if setup.own == Own::Backup { MISSED_PAGES_INTERVAL } else { 0 };
+        let report = if self.receiver == Receiver::Backup { MISSED_PAGES_INTERVAL } else { 0 };
         // Without the grace, a rule's alert waits for its next push, or else for its timeout.
         let removal = self.script.removal(self.source).filter(|_| !setup.has_grace());
         let timeout = removal.map_or(0, |it| it.start + VALIDITY);

@@ -6,7 +6,7 @@ use super::story::{Notice, Notices, Receiver, Story};
 use super::{GRACE, Harm};
 use crate::engine::tests::forwarding::search::script::Kind;
 use crate::engine::tests::forwarding::search::setup::Recipe;
-use crate::engine::tests::world::{Disturbance, Episode};
+use crate::engine::tests::world::{Disturbance, Episode, Part};
 
 impl Story<'_> {
     pub(super) fn resolves(&self) -> Vec<(Harm, u64)> {
@@ -18,6 +18,7 @@ impl Story<'_> {
             .chain(self.open_incident())
             .chain(self.reopening())
             .chain(self.late_resolve())
+            .chain(self.prolonged_event())
             .collect()
     }
 
@@ -81,6 +82,19 @@ impl Story<'_> {
         let quiet = calm_at + super::RECONNECT + super::RESEND_TIME..self.script.ending;
         let second = self.received.openings().filter(|it| quiet.contains(&it.flushed_at)).nth(1)?;
         Some((Harm::Reopened, second.at))
+    }
+
+    /// No one resends an event with its own end, so tocsin's own incident closes once it runs after that.
+    fn prolonged_event(&self) -> Option<(Harm, u64)> {
+        let (setup, episodes) = (&self.script.setup, self.script.episodes.iter());
+        let has_end = matches!(self.source.kind, Kind::Expiring { .. });
+        let in_tocsin = episodes.filter(|it| it.disturbance.part() == Part::Tocsin);
+        let runs_at = in_tocsin.map(|it| it.period.end).fold(self.firings[0].end, u64::max);
+
+        let deadline = runs_at + self.recovery() + setup.group_wait;
+        let is_own = self.receiver != Receiver::Pager;
+        (has_end && is_own && self.received.is_open_at(deadline))
+            .then_some((Harm::LateResolve, deadline))
     }
 
     /// An alert that a ready Prometheus has dropped ends within a poll of its own `endsAt`. It may miss

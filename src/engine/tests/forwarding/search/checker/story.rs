@@ -82,7 +82,7 @@ impl fmt::Display for Notices {
 #[derive(Clone)]
 pub(crate) struct Story<'a> {
     pub(crate) script: &'a Script,
-    pub(super) observed: &'a Observed,
+    pub(crate) observed: &'a Observed,
     pub(crate) source: &'a Source,
     pub(crate) receiver: Receiver,
     /// See [`Script::truth`].
@@ -115,7 +115,7 @@ impl<'a> Story<'a> {
     }
 
     /// The same alert at another receiver.
-    pub(super) fn at(&self, receiver: Receiver) -> Self {
+    pub(crate) fn at(&self, receiver: Receiver) -> Self {
         Self::new(self.script, self.observed, self.source, receiver)
     }
 

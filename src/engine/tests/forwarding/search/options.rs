@@ -1,0 +1,107 @@
+//! An option only adds: plays each script on a plain forwarder, and again with each option.
+//!
+//! Each firing that reaches Alertmanager's pager in the first play reaches it in the others, and each
+//! incident that closes there closes in the others.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use super::cases::CASES;
+use super::checker::{Receiver, Story};
+use super::run::{Observed, Played, play};
+use super::script::{Role, Script, Source};
+use super::setup::{Own, Setup};
+use super::{for_each_case, sample, selected};
+use crate::engine::tests::simulation::ceilings::{Rate, Violations};
+use crate::seeds;
+
+/// Why two plays may differ.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Excuse {
+    /// Polling has turned the grace on, or has ended it.
+    Grace,
+}
+
+const CEILINGS: [(Excuse, Rate); 1] = [(Excuse::Grace, Rate { count: 0, runs: 1 })];
+
+fn with_options(plain: Setup) -> [(&'static str, Setup); 5] {
+    [
+        ("polling", Setup { is_polled: true, ..plain }),
+        ("named pagers", Setup { names_pagers: true, ..plain }),
+        ("local routes", Setup { own: Own::LocalRoutes, ..plain }),
+        ("a backup", Setup { own: Own::Backup, ..plain }),
+        ("all", Setup { is_polled: true, own: Own::Both, ..plain }),
+    ]
+}
+
+/// What the pager lacks of this alert, compared with the plain play.
+fn loss(script: &Script, source: &Source, plays: &[Observed; 2]) -> Option<String> {
+    let [plain, other] = plays.each_ref().map(|it| Story::new(script, it, source, Receiver::Pager));
+    let loses_page = (0..plain.firings.len())
+        .any(|index| plain.paged_at(index).is_some() && other.paged_at(index).is_none());
+    let stays_open = [script.ending, script.end]
+        .into_iter()
+        .any(|at| other.received.is_open_at(at) && !plain.received.is_open_at(at));
+    (loses_page || stays_open)
+        .then(|| format!("{}:{}; plain:{}", source.name, other.received, plain.received))
+}
+
+/// The grace changes when the rules' alerts end and are resent, and so the flushes and mutes of others.
+fn excuse(script: &Script, source: &Source, option: &Setup) -> Option<Excuse> {
+    let is_linked = |it: &Source| {
+        it.group == source.group || (it.role == Role::Inhibitor && source.role == Role::Target)
+    };
+    let changes_grace = option.has_grace() && option.is_polled && !script.episodes.is_empty();
+    (changes_grace && script.sources.iter().any(|it| it.is_rule() && is_linked(it)))
+        .then_some(Excuse::Grace)
+}
+
+fn compare(script: &Script) -> (BTreeSet<Excuse>, Vec<String>) {
+    let observed = |setup| {
+        let tocsin = play(&Script { setup, ..script.clone() }).0;
+        Observed { tocsin, direct: Played::default(), reference: Played::default() }
+    };
+    let plain = Setup { is_polled: false, own: Own::NoOne, ..script.setup };
+    let first = observed(plain);
+
+    let (mut excuses, mut losses) = (BTreeSet::new(), Vec::new());
+    for (name, option) in with_options(plain) {
+        let plays = [first.clone(), observed(option)];
+        for source in script.sources.iter().filter(|it| it.role != Role::Switch) {
+            let Some(loss) = loss(script, source, &plays) else { continue };
+            match excuse(script, source, &option) {
+                Some(excuse) => drop(excuses.insert(excuse)),
+                None => losses.push(format!("! with {name}, {loss}\n")),
+            }
+        }
+    }
+    (excuses, losses)
+}
+
+fn assert_only_adds(numbers: impl Iterator<Item = u64>) {
+    let results = Mutex::new((Violations::default(), Vec::new()));
+    for_each_case(numbers, |number, script| {
+        let (excuses, losses) = compare(&script);
+        let (excused, failures) = &mut *results.lock().unwrap();
+        excused.add_counts(number, excuses.into_iter().map(|it| (it, 1)));
+        if !losses.is_empty() {
+            failures.push(format!("case {number}: {script}{}", losses.concat()));
+        }
+    });
+
+    let (excused, failures) = results.into_inner().unwrap();
+    println!("{}", failures.join("\n"));
+    excused.assert_within(&CEILINGS);
+    assert!(failures.is_empty(), "{} cases have failed", failures.len());
+}
+
+#[test]
+fn an_option_only_adds() {
+    assert_only_adds(sample(seeds::count(16)));
+}
+
+#[test]
+#[ignore = "long"]
+fn long_an_option_only_adds() {
+    assert_only_adds(selected((0..CASES).step_by(17)));
+}
