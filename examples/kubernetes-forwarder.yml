@@ -55,7 +55,7 @@ spec:
       containers:
         - name: tocsin
           # Build it from packaging/Dockerfile.
-          image: registry.example.org/tocsin:0.15.0
+          image: registry.example.org/tocsin:0.16.0
           args:
             - --config.file=/etc/tocsin/prometheus.yml
             - --heartbeat.url-file=/etc/tocsin/heartbeat.url

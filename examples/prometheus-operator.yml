@@ -92,7 +92,7 @@ spec:
   containers:
     - name: tocsin
       # Build it from packaging/Dockerfile.
-      image: registry.example.org/tocsin:0.15.0
+      image: registry.example.org/tocsin:0.16.0
       args:
         - --prometheus.url=http://127.0.0.1:9090
         - --config.file=/etc/tocsin/fallback.yml
