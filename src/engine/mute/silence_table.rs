@@ -78,6 +78,11 @@ impl SilenceTable {
         &self.owners
     }
 
+    #[cfg(test)]
+    pub(crate) fn lineage_mut(&mut self) -> &mut super::origin::Lineage {
+        &mut self.owners.lineage
+    }
+
     /// The silence as it is now, under whichever ID: the first of its versions that has not
     /// expired, or else the one that ended last. A handover that was taken over does not count.
     pub(crate) fn current(&self, id: &str, now: Timestamp) -> Option<&Arc<Silence>> {

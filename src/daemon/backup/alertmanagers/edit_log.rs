@@ -179,7 +179,9 @@ fn adopt(silence: &Silence, now: Timestamp) -> Option<Edit> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::new_silence_id;
     use super::*;
+    use crate::engine::Silences;
 
     /// A file as 0.2.0 writes it. Every later release must read it.
     const STORED: &str = r#"[{"old":null,"new":{"id":"1","status":{"state":"active"},
@@ -195,6 +197,26 @@ mod tests {
         assert_eq!(written[0].get("old"), Some(&serde_json::Value::Null));
         for (name, value) in stored[0]["new"].as_object().unwrap() {
             assert_eq!(&written[0]["new"][name], value, "{name}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_edit_that_only_the_journal_has_is_recovered_once() {
+        let (storage, now) = (tempfile::tempdir().unwrap(), Timestamp::from_unix(1000, 0));
+        std::fs::write(storage.path().join("handover.json"), STORED).unwrap();
+        let ends_at = Timestamp::from_unix(2000, 0);
+        let [ours, peers] = [(); 2].map(|()| new_silence_id(Caller::Identified));
+        let mut silences = Silences::default();
+        for id in [ours.clone(), peers, "theirs".into()] {
+            silences.merge(Silence { id, ends_at, ..Silence::default() }, ends_at, now);
+        }
+        let mut table = SilenceTable::clone(silences.table());
+        table.lineage_mut().link(ours.clone(), "theirs".into());
+
+        for _ in 0..2 {
+            let log = EditLog::new(storage.path());
+            log.restore(Arc::new(table.clone()), now).await;
+            assert_eq!(log.lock().created(|_| true), ["1", ours.as_str()]);
         }
     }
 
