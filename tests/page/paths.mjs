@@ -130,6 +130,18 @@ const tests = {
     await eventually(async () => (await get(alertmanager, 'v2/alerts?active=false')).length);
   },
 
+  "a row's silence keeps its tenant, or it would mute the other tenants too": async context => {
+    const { page, open } = context;
+    const entry = { http_headers: { 'X-Scope-OrgID': { values: ['a'] } } };
+    const [, sidecar] = await startPair(context, { hasBackup: true, entry });
+    const headers = { 'Content-Type': 'application/json', 'X-Scope-OrgID': 'a' };
+    const body = JSON.stringify([{ labels: { alertname: 'Shared' } }]);
+    assert.ok((await fetch(`${sidecar.url}api/v2/alerts`, { method: 'POST', headers, body })).ok);
+    await open('alerts', sidecar);
+    await row(page, 'Shared').press('s');
+    await page.getByText('drops or changes __tenant__ on the way to Alertmanager, so these matchers would not mute').waitFor();
+  },
+
   'a locally silenced alert can be acknowledged, and leads to Alertmanager': async context => {
     const { page, open, press } = context;
     const [alertmanager, sidecar] = await startPair(context, { hasLocalRoutes: true });

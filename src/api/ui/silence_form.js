@@ -90,9 +90,9 @@ async function load(loading) {
   askAgain();
 }
 
-/** A silence that goes to the Alertmanagers must match the labels that they receive. */
+/** A silence that goes to the Alertmanagers must match the labels that they receive. Without its tenant, it would mute every tenant. */
 function suggested(matchers, { relabeled, unmuted }) {
-  const excluded = unmuted ? [] : relabeled;
+  const excluded = unmuted ? [] : relabeled.filter(name => name !== '__tenant__');
   return { excluded, matchers: matchers.map(matcher => ({ ...matcher, isOn: !excluded.includes(matcher.name) })) };
 }
 
