@@ -268,7 +268,7 @@ async fn no_error_prints_a_password() {
         let error = client.push(&[]).await.unwrap_err();
         printed.push(format!("{error} {error:?}"));
     }
-    for invalid in ["me:hunter2@127.0.0.1", "http://me:hunter2/@127.0.0.1"] {
+    for invalid in ["ftp://me:hunter2@127.0.0.1", "http://me:hunter2/@127.0.0.1"] {
         let error = Endpoint::parse(invalid).unwrap_err();
         printed.push(format!("{error} {error:?}"));
     }
