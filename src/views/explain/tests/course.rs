@@ -115,7 +115,7 @@ fn a_failed_reload_is_noted() {
 #[test]
 fn an_alert_that_expired_during_downtime_is_not_promised_a_resolve() {
     let mut tocsin = Instance::new(PAGER);
-    tocsin.push("Disk", at(0), at(60));
+    tocsin.push_rule("Disk", at(0), at(60));
     tocsin.restart(Duration::from_mins(2));
     let response = tocsin.explain("Disk");
     assert!(response["next"][0]["text"].as_str().unwrap().starts_with("Drop the"), "{response:#}");
@@ -164,7 +164,7 @@ fn the_history_marks_a_notification_that_had_the_searched_alert_only_as_resolved
 #[test]
 fn a_notified_alert_that_expired_during_downtime_says_so() {
     let mut tocsin = Instance::new(PAGER);
-    tocsin.push("Disk", at(0), at(90));
+    tocsin.push_rule("Disk", at(0), at(90));
     tocsin.run_until(at(60));
     tocsin.restart(Duration::from_mins(1));
     let text = "has not been resent since tocsin was down. It counts as firing until 12:17:00 UTC.";

@@ -251,13 +251,28 @@ impl Instance {
         starts_at: Timestamp,
         ends_at: Timestamp,
     ) -> Accepted {
+        self.push_with_link(alert, "", starts_at, ends_at)
+    }
+
+    /// An event would not outlast a restart.
+    pub(super) fn push_rule(&mut self, alert: &str, starts_at: Timestamp, ends_at: Timestamp) {
+        self.push_with_link(alert, "http://prometheus:9090/graph?g0.expr=up", starts_at, ends_at);
+    }
+
+    fn push_with_link(
+        &mut self,
+        alert: &str,
+        link: &str,
+        starts_at: Timestamp,
+        ends_at: Timestamp,
+    ) -> Accepted {
         let alert = Alert {
             labels: labels(alert),
             annotations: LabelSet::default(),
             starts_at,
             ends_at,
             updated_at: self.now,
-            generator_url: "".into(),
+            generator_url: link.into(),
             timeout: false,
         };
         self.last_push_at = Some(self.now);

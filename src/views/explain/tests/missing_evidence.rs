@@ -134,7 +134,7 @@ fn a_request_that_a_kill_interrupts_may_have_arrived() {
 #[test]
 fn an_alert_that_timed_out_during_downtime_is_not_pending() {
     let mut tocsin = Instance::new(PAGER);
-    tocsin.push("Disk", at(0), at(20));
+    tocsin.push_rule("Disk", at(0), at(20));
     tocsin.run_until(at(1));
     tocsin.restart(Duration::from_mins(5));
     assert_verdict(&tocsin.explain("Disk"), "resolved", 1, "timed out while tocsin was down");
