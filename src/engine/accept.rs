@@ -26,7 +26,7 @@ impl Engine {
         self.sequence = sequence;
 
         self.classify(&put);
-        self.make_due_for_alertmanagers(&put);
+        let is_missed = self.make_due_for_alertmanagers(&put);
 
         let stored = self.alerts.at(put.slot)?;
         let (id, merged) = (stored.id, stored.state(Audience::Routes));
@@ -42,6 +42,9 @@ impl Engine {
             self.delivery.put(now, Root::Second, put.slot, id, &local, put.second_change);
         }
         self.backup_on_push_grouped(now, id, &merged, &put);
+        if is_missed {
+            self.backup_on_missed_firing(now, id, &merged);
+        }
 
         let PutResult { received: alert, change, previous, .. } = put;
         Some((Accepted { id, sequence, alert, change, path, timing: Timing::AsPushed }, previous))
@@ -73,25 +76,21 @@ impl Engine {
         Origins { polled, switches: &self.limits.switches }.classify(&mut self.alerts, put);
     }
 
-    fn make_due_for_alertmanagers(&mut self, put: &PutResult) {
-        let Some(stored) = self.alerts.at(put.slot) else { return };
-        if stored.origin == Origin::Backup {
-            return;
-        }
+    /// Returns true if the push is the resolve of a firing that tocsin has missed.
+    fn make_due_for_alertmanagers(&mut self, put: &PutResult) -> bool {
+        let Some(stored) = self.alerts.at(put.slot).filter(|it| it.origin != Origin::Backup) else {
+            return false;
+        };
 
-        // A rule engine resends a resolve for 15m, with both times.
-        let (due_since, starts_at) = (self.due_since(stored), stored.alert.starts_at);
-        let is_missed = stored.phase == Change::Resolved
-            && starts_at < stored.alert.ends_at
-            && put.previous.as_ref().is_none_or(|known| known.ends_at <= starts_at)
-            && due_since.is_some()
-            && stored.is_only_path
-            && self.began_in_downtime(stored);
+        self.ledger.only_paths.on_push(stored);
+        let is_missed = self.is_missed_firing(stored, put);
         if is_missed {
             self.ledger.accept_missed(put.slot, &self.alerts);
         } else {
+            let due_since = self.due_since(stored);
             self.ledger.accept(put, due_since, &self.alerts);
         }
+        is_missed
     }
 
     /// Makes the alert known to the limit per alert name, and to the silences.

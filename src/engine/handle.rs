@@ -106,6 +106,7 @@ impl Engine {
                 self.set_destinations(now, &active).then(|| record::destinations(now, &active))
             }
             Input::Outcomes { destination, mut outcomes, notifies } => {
+                self.ledger.follow_earlier_resolves(now, &destination, &mut outcomes, &self.alerts);
                 let mut steps = self.ledger.follow_ends(now, &destination, &outcomes, &self.alerts);
                 steps.extend(self.ledger.follow_firings(
                     now,
@@ -123,8 +124,7 @@ impl Engine {
                 changed.then(|| record::attempted(now, &destination, accepted))
             }
             Input::Restarted { destination, started_at } => {
-                let startups = (started_at, self.delivery.grace.started_at);
-                self.ledger.await_other_senders(now, &destination, startups, &self.alerts);
+                self.ledger.await_other_senders(now, &destination, started_at);
                 None
             }
             Input::Configured { destination, routing } => {
@@ -204,6 +204,9 @@ impl Engine {
         }
 
         self.apply_to_store(now, &input);
+        if matches!(input, DeliveryInput::DirectPath(_)) {
+            self.follow_direct_deliveries(now);
+        }
         let entry = self.delivery.handle_recorded(now, input)?;
         Some(record::delivery(now, &entry))
     }
@@ -239,8 +242,11 @@ impl Engine {
                 self.swept_at = self.swept_at.min(now);
                 self.polled_at = now;
             }
-            DeliveryInput::DirectPath(_)
-            | DeliveryInput::Overdue(_)
+            DeliveryInput::DirectPath(ref path) => {
+                self.ledger.only_paths.on_poll(now, path);
+                self.backup_on_read(now, input);
+            }
+            DeliveryInput::Overdue(_)
             | DeliveryInput::Evidence(_)
             | DeliveryInput::FailingPagers(_)
             | DeliveryInput::TimeoutsConfirmed(_)

@@ -149,6 +149,7 @@ impl Alertmanager {
     pub(super) fn contact(&self, now: Timestamp) -> Contact {
         // Only the status shows a restart behind a proxy, and only an accepted request that it works.
         let running_at = self.observed.requested_at().min(self.accepted_at);
+        let time = |at: Option<Instant>| at.map_or(Timestamp::ZERO, |at| now - at.elapsed());
         Contact {
             destination: self.destination.clone(),
             healthy_since: self.health.healthy_since,
@@ -158,7 +159,9 @@ impl Alertmanager {
             is_tocsin: self.tocsin.is_some(),
             serving_since: self.restart.serving_since.unwrap_or(Timestamp::ZERO),
             dispatches_at: self.observed.start_delay(|it| it.ends_at),
-            running_at: running_at.map_or(Timestamp::ZERO, |at| now - at.elapsed()),
+            running_at: time(running_at),
+            status_read_at: time(self.observed.read_for_resolves_at()),
+            may_list: self.observed.may_list(),
         }
     }
 
@@ -168,10 +171,10 @@ impl Alertmanager {
         refill.or_else(|| self.held.map(|(reason, _)| reason))
     }
 
-    /// During an outage all alerts wait, and a late firing holds only its own resolve.
+    /// During an outage all alerts wait, a late firing holds only its own resolve, and the wait for the next status is routine.
     pub(super) fn holds_resolves(&self) -> bool {
         self.gate_reason().is_some_and(|reason| {
-            reason.follows_restart() || (reason != GateReason::LateFiring && !self.is_failing())
+            reason.follows_restart() || (reason < GateReason::LateFiring && !self.is_failing())
         })
     }
 
@@ -412,7 +415,6 @@ impl Alertmanager {
         &mut self,
         started_at: Timestamp,
         needs: Refill,
-        has_backup: bool,
         (now, instant): (Timestamp, Instant),
     ) {
         self.health.mark_healthy(now);
@@ -425,7 +427,7 @@ impl Alertmanager {
         let seen_at = self.accepted_at.map(|at| now - (instant - at));
         let last_seen = self.restart.started_at.map(|known| seen_at.unwrap_or(known).max(known));
         let since = if Some(started_at) < last_seen { now } else { started_at };
-        self.restart.on_process(started_at, since, needs, has_backup);
+        self.restart.on_process(started_at, since, needs);
         if needs.resends() {
             self.recovery = Recovery::Steady;
         }

@@ -5,24 +5,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::http::{HeaderValue, Method, header};
-use bytes::Bytes;
 use memchr::memmem;
 use serde::Deserialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::IgnoredAny;
 use smol_str::SmolStr;
-use url::Url;
 
 use super::chain::{PeerInfo, TOCSIN_PATH};
+use super::listing::Filter;
 use super::post::{
     Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
     StatusResponse,
 };
+use super::reader::{Items, Reader};
+use super::start_delay::Dispatch;
 use crate::config::{AlertmanagerConfig, parse_url};
 use crate::model::{
     ApiTime, ENDED_AT, FailureReason, GettableSilence, LAST_REPORTED_AT, LabelSet, ReportedStatus,
-    Silence, Timestamp, base_url, parse_duration, status_url,
+    Silence, Timestamp, base_url, parse_duration, parse_version, status_url,
 };
-use crate::net::blocking::run_sized;
 use crate::net::{ClientOptions, HttpClient, NetError, Redirect, Request, Response, SendError};
 
 /// Timeout of a status request. A target that does not respond to it may still accept alerts.
@@ -34,6 +34,7 @@ const MAX_STATUS_BYTES: usize = 16 << 20;
 #[derive(Debug)]
 pub struct HttpPost {
     client: HttpClient,
+    reader: Reader,
     clock: fn() -> Timestamp,
 }
 
@@ -49,31 +50,8 @@ impl HttpPost {
             guards_connections: true,
             ..ClientOptions::default()
         };
-        Ok(Self { client: HttpClient::new(&config.http_client, options)?, clock })
-    }
-
-    /// The body of a successful response. `None` on any error.
-    fn get(&self, url: Option<Url>, timeout: Duration) -> BoxFuture<Option<Bytes>> {
-        let client = self.client.clone();
-        Box::pin(async move {
-            let mut request = Request::new(Method::GET, url?, timeout.min(STATUS_TIMEOUT));
-            request.max_response_bytes = MAX_LIST_BYTES;
-            let response = client.send(request).await.ok()?;
-            response.status.is_success().then_some(response.body)
-        })
-    }
-
-    /// Reads a JSON list.
-    fn list<T: DeserializeOwned + 'static>(
-        &self,
-        url: Option<Url>,
-        timeout: Duration,
-    ) -> BoxFuture<Option<Vec<T>>> {
-        let body = self.get(url, timeout);
-        Box::pin(async move {
-            let body = body.await?;
-            run_sized(body.len(), || serde_json::from_slice(&body).ok())
-        })
+        let client = HttpClient::new(&config.http_client, options)?;
+        Ok(Self { reader: Reader::new(client.clone()), client, clock })
     }
 }
 
@@ -147,53 +125,58 @@ impl Post for HttpPost {
     fn firing(
         &self,
         url: Arc<str>,
-        filter: Option<String>,
+        filter: Filter,
         timeout: Duration,
     ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
-        let mut url = parse_url(&url).ok();
-        if let Some((url, filter)) = url.as_mut().zip(filter) {
-            url.query_pairs_mut().append_pair("filter", &filter);
-        }
-
-        let alerts = self.list::<ListedAlert>(url, timeout);
+        let reader = self.reader.clone();
         Box::pin(async move {
-            let alerts = alerts.await?;
-            // A late firing is no newer one.
-            let is_live = |it: &ListedAlert| {
-                [ENDED_AT, LAST_REPORTED_AT].iter().all(|name| !it.annotations.contains_key(*name))
-            };
-            let listed = |it: ListedAlert| {
-                let (starts_at, ends_at, updated_at) =
-                    (it.starts_at.at, it.ends_at.at, it.updated_at.at);
-                let listed =
-                    Listed { starts_at, ends_at, updated_at, generator_url: it.generator_url };
-                (it.labels.into_iter().collect(), listed)
-            };
-            Some(run_sized(alerts.len() * 512, || {
-                alerts.into_iter().filter(is_live).map(listed).collect()
-            }))
+            let mut url = parse_url(&url).ok()?;
+            for matcher in filter.matchers() {
+                url.query_pairs_mut().append_pair("filter", &matcher);
+            }
+
+            let mut firing = HashMap::new();
+            let mut visit =
+                |alert: ListedAlert| firing.extend(alert.live().filter(|it| filter.matches(&it.0)));
+            let effect = "repeated resolves cannot be checked against its alerts";
+            reader.read(url, timeout, effect, &mut Items::new(&mut visit)).await?;
+            Some(firing)
         })
     }
 
     /// Alertmanager has no gauge of its alerts until then.
-    fn is_dispatching(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<bool> {
+    fn dispatch(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<Dispatch> {
         let url = base_url(&url).and_then(|base| parse_url(&format!("{base}/metrics")).ok());
-        let metrics = self.get(url, timeout);
+        let reader = self.reader.clone();
         Box::pin(async move {
-            metrics.await.is_some_and(|it| memmem::find(&it, b"\nalertmanager_alerts{").is_some())
+            let (Some(url), mut metrics) = (url, Vec::new()) else { return Dispatch::Unknown };
+            let read =
+                reader.read(url, timeout, "assuming a start delay of 2m", &mut metrics).await;
+            let has =
+                |text: &str| read.is_some() && memmem::find(&metrics, text.as_bytes()).is_some();
+            if has("\nalertmanager_alerts{") {
+                Dispatch::Running
+            } else if has("\nalertmanager_build_info{") {
+                Dispatch::Delayed
+            } else {
+                Dispatch::Unknown
+            }
         })
     }
 
     fn silences(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<Vec<Silence>> {
         let url =
             url.strip_suffix("/alerts").and_then(|api| parse_url(&format!("{api}/silences")).ok());
-        let silences = self.list::<GettableSilence>(url, timeout);
-        Box::pin(async move { silences.await.into_iter().flatten().map(Silence::from).collect() })
+        let reader = self.reader.clone();
+        Box::pin(async move {
+            let (Some(url), mut silences) = (url, Vec::new()) else { return Vec::new() };
+            let mut visit = |silence: GettableSilence| silences.push(Silence::from(silence));
+            let effect = "an alert that was silenced may be delivered late";
+            reader.read(url, timeout, effect, &mut Items::new(&mut visit)).await;
+            silences
+        })
     }
 }
-
-/// Size limit of a list of alerts or silences, or of the metrics.
-const MAX_LIST_BYTES: usize = 64 << 20;
 
 /// What forwarding needs of a `GettableAlert`.
 #[derive(Deserialize)]
@@ -207,6 +190,18 @@ struct ListedAlert {
     updated_at: ApiTime,
     #[serde(default, rename = "generatorURL")]
     generator_url: Box<str>,
+}
+
+impl ListedAlert {
+    /// `None` for a late firing, which is no newer one.
+    fn live(self) -> Option<(LabelSet, Listed)> {
+        let is_late =
+            [ENDED_AT, LAST_REPORTED_AT].iter().any(|name| self.annotations.contains_key(*name));
+        let (starts_at, ends_at, updated_at) =
+            (self.starts_at.at, self.ends_at.at, self.updated_at.at);
+        let listed = Listed { starts_at, ends_at, updated_at, generator_url: self.generator_url };
+        (!is_late).then(|| (self.labels.into_iter().collect(), listed))
+    }
 }
 
 /// Alertmanager prints `global` first, so the rest of a large configuration need not be parsed.
@@ -227,9 +222,10 @@ impl StatusResponse {
         };
 
         let resolve_timeout = status.config.as_deref().and_then(read_resolve_timeout);
+        let version = parse_version(&status.version);
         let config = status.config.filter(|_| PeerInfo::of(&response.headers).is_none());
         let (api, config) = (Api::V2 { started_at }, config.map(Arc::from));
-        Self { api, clock_offset, resolve_timeout, config }
+        Self { api, clock_offset, resolve_timeout, config, version }
     }
 }
 
@@ -247,6 +243,7 @@ mod tests {
     use std::sync::Mutex;
     use std::time::Duration;
 
+    use bytes::Bytes;
     use tokio::time::Instant;
 
     use super::*;

@@ -30,7 +30,7 @@ use super::post::StatusResponse;
 use super::store::{Options, Prepared, Store};
 use super::view::{Discovered, QueueView};
 use crate::discovery::TargetSets;
-use crate::model::{Accepted, AlertId, Destination, Urgency};
+use crate::model::{Accepted, AlertId, Destination, Timestamp, Urgency};
 
 /// How many alerts may wait for the manager's task, which never blocks on an Alertmanager. Any
 /// overflow is fetched from the store later.
@@ -52,7 +52,7 @@ struct Shared {
     more: mpsc::Sender<()>,
     more_receiver: Mutex<Option<mpsc::Receiver<()>>>,
     stopping: watch::Sender<bool>,
-    /// `None` without a backup.
+    /// `None` for the default.
     probe_interval: watch::Sender<Option<Duration>>,
     discovered: watch::Sender<Arc<Discovered>>,
 }
@@ -281,7 +281,11 @@ impl Manager {
                 }
 
                 let Some(step) = alertmanager.next_step(max, probe_interval, now) else { continue };
-                let to = Recipient::of(alertmanager, &entry, &step, (self.0.options.clock)());
+                let mut to = Recipient::of(alertmanager, &entry, &step, (self.0.options.clock)());
+                if probe_interval.is_none() {
+                    // No later status would come for the resolves.
+                    to.contact.status_read_at = Timestamp::ZERO;
+                }
 
                 let count = if let Step::Post(ids) = &step { ids.len() } else { 0 };
                 let task = state.tasks.spawn(self.clone().run_step(to, step));

@@ -29,6 +29,7 @@ mod metrics;
 mod observed;
 mod post;
 mod queue;
+mod reader;
 mod recovery;
 mod restart;
 mod set;
@@ -44,11 +45,15 @@ pub use config::SetConfig;
 pub use health::LastResponse;
 pub use http::HttpPost;
 pub use known_targets::KnownTargets;
+#[cfg(test)]
+pub use listing::Filter;
 pub use manager::Manager;
 pub use metrics::Metrics;
 pub use post::{Api, BoxFuture, Post, StatusResponse};
 #[cfg(test)]
 pub use post::{ForwardError, Listed, PostError, PostRequest, PostResponse};
+#[cfg(test)]
+pub use start_delay::Dispatch;
 pub use store::{Options, Prepared, Store};
 pub use target::{AddressError, alertmanagers_from_group, is_own};
 pub use view::QueueView;

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::identity::Identity;
-use super::listing::{Listing, Names};
+use super::listing::Listing;
 use super::post::{Api, StatusResponse, Trust};
 use super::start_delay::StartDelay;
 use crate::engine::SilenceTable;
@@ -18,6 +18,10 @@ use crate::model::{Timestamp, format_duration};
 const MAX_CLOCK_OFFSET_SECONDS: u64 = 60;
 /// A recovery's resolves share one listing, unless they are held for longer than this.
 const MAX_LISTING_AGE: Duration = Duration::from_secs(10);
+/// After a listing that was not quick, precautions wait this many times as long as it took.
+const LISTING_PAUSE_FACTOR: u32 = 500;
+const QUICK_LISTING: Duration = Duration::from_millis(10);
+const MAX_LISTING_PAUSE: Duration = Duration::from_mins(2);
 const BALANCING_WARNING: &str = "The address balances over several Alertmanagers, so each gets only \
     some of the pushes and can send false resolves. List each replica as a target, \
     unless they replicate alerts as Mimir's do";
@@ -29,6 +33,8 @@ pub(super) struct Observed(Arc<Mutex<State>>);
 #[derive(Debug, Default)]
 struct State {
     requested_at: Option<Instant>,
+    /// When the last request began that has shown the known process before resolves.
+    read_for_resolves_at: Option<Instant>,
     /// Whether it, or a target that it replaces, has served API v2.
     expects_api: bool,
     lacks_api: bool,
@@ -39,6 +45,7 @@ struct State {
     identity: Identity,
     config: Option<Arc<str>>,
     listing: Option<(Instant, Arc<Listing>)>,
+    lists_again_at: Option<Instant>,
     /// With the time at which they were read.
     silences: Option<(Timestamp, Arc<SilenceTable>)>,
     start_delay: StartDelay,
@@ -102,19 +109,34 @@ impl Observed {
         self.state().config.replace(Arc::clone(config)).as_ref() != Some(config)
     }
 
-    pub(super) fn listing(&self, names: &Names) -> Option<Arc<Listing>> {
+    /// The last listing, if it is recent.
+    pub(super) fn listing(&self) -> Option<Arc<Listing>> {
         let state = self.state();
         let (at, listing) = state.listing.as_ref()?;
-        (at.elapsed() < MAX_LISTING_AGE && listing.covers(names)).then(|| Arc::clone(listing))
+        (at.elapsed() < MAX_LISTING_AGE).then(|| Arc::clone(listing))
     }
 
-    /// Returns true if this backlog has needed a listing before.
-    pub(super) fn has_listing(&self) -> bool {
-        self.state().listing.is_some()
+    pub(super) fn set_listing(&self, listing: Arc<Listing>, took: Duration) {
+        let pause = took.saturating_sub(QUICK_LISTING).saturating_mul(LISTING_PAUSE_FACTOR);
+        let (mut state, now) = (self.state(), Instant::now());
+        state.lists_again_at = Some(now + pause.min(MAX_LISTING_PAUSE));
+        state.listing = Some((now, listing));
     }
 
-    pub(super) fn set_listing(&self, listing: Arc<Listing>) {
-        self.state().listing = Some((Instant::now(), listing));
+    pub(super) fn may_list(&self) -> bool {
+        self.state().lists_again_at.is_none_or(|at| at <= Instant::now())
+    }
+
+    pub(super) fn read_for_resolves_at(&self) -> Option<Instant> {
+        self.state().read_for_resolves_at
+    }
+
+    /// A handshake that `began` then has found no new process.
+    pub(super) fn set_read_for_resolves(&self, began: Instant) {
+        let mut state = self.state();
+        if state.identity.is_identified() {
+            state.read_for_resolves_at = Some(began);
+        }
     }
 
     /// The silences, if they were read after this time.

@@ -10,6 +10,8 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::chain::PeerInfo;
+use super::listing::Filter;
+use super::start_delay::Dispatch;
 use super::unanswered::Effect;
 use crate::model::{FailureReason, LabelSet, Silence, Timestamp};
 use crate::net::{Redirect, SendError};
@@ -61,6 +63,8 @@ pub struct StatusResponse {
     pub resolve_timeout: Option<Duration>,
     /// Its configuration as YAML. `None` for a tocsin, whose routes are not those behind it.
     pub config: Option<Arc<str>>,
+    /// The first two numbers of its version.
+    pub version: Option<(u32, u32)>,
 }
 
 /// An alert that an Alertmanager lists as firing.
@@ -157,13 +161,13 @@ pub trait Post: Send + Sync {
     fn firing(
         &self,
         url: Arc<str>,
-        filter: Option<String>,
+        filter: Filter,
         timeout: Duration,
     ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>>;
 
-    /// Returns true if its metrics show that its `--dispatch.start-delay` has passed.
-    fn is_dispatching(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<bool> {
-        Box::pin(async { false })
+    /// Whether its metrics show that its `--dispatch.start-delay` has passed.
+    fn dispatch(&self, _url: Arc<str>, _timeout: Duration) -> BoxFuture<Dispatch> {
+        Box::pin(async { Dispatch::Unknown })
     }
 
     /// Reads its silences, including the expired ones. Empty on any error.

@@ -24,7 +24,7 @@
 //! | | `Due`, `Urgent` | The next request starts | `Done` |
 //! | | `Urgent` | A running handshake finds that process | `Done` |
 //! | Resend | any | A handshake finds a new process | `Due(All)` |
-//! | | any | It replaces a known one, with no push since and no backup | `Due(Events)` |
+//! | | any | It replaces a known one, with no push since | `Due(Events)` |
 //! | | any | tocsin itself has restarted during the hold | `Due(Interrupted)` |
 //! | | `Due(Events)` | A push arrives | `Due(All)` |
 //! | | `Due(Events)` | The store is asked for the alerts | `AwaitingPush` |
@@ -124,21 +124,13 @@ impl Restart {
 
     /// A handshake has found a new process, which serves the address `since` then. It `needs` all firing
     /// alerts, unless it got them before tocsin's own restart.
-    pub(super) fn on_process(
-        &mut self,
-        started_at: Timestamp,
-        since: Timestamp,
-        needs: Refill,
-        has_backup: bool,
-    ) {
+    pub(super) fn on_process(&mut self, started_at: Timestamp, since: Timestamp, needs: Refill) {
         // If nothing has been pushed meanwhile, the rule engines may have restarted too, and their
-        // stale alerts would page. But with a backup, an alert that is not accepted pages it.
+        // stale alerts would page.
         let may_be_stale = self.traffic == Traffic::Idle && self.started_at.is_some();
         match needs {
             Refill::Nothing => {}
-            Refill::All if may_be_stale && !has_backup => {
-                self.resend = Resend::Due(Refill::Events);
-            }
+            Refill::All if may_be_stale => self.resend = Resend::Due(Refill::Events),
             refill => self.resend = Resend::Due(refill),
         }
 
@@ -179,7 +171,7 @@ mod tests {
                 }
                 if step == 0 {
                     let at = Timestamp::from_unix(2, 0);
-                    restart.on_process(at, at, Refill::All, false);
+                    restart.on_process(at, at, Refill::All);
                 } else {
                     refills.push(restart.take_refill());
                 }

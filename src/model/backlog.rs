@@ -50,6 +50,8 @@ pub enum GateReason {
     Backlog,
     /// It may not have notified the alert's own firing, which is delivered late.
     LateFiring,
+    /// It may have restarted since its status was read a moment ago.
+    NextStatus,
 }
 
 impl GateReason {
@@ -101,6 +103,10 @@ pub struct Contact {
     pub dispatches_at: Timestamp,
     /// That process has run until at least this time.
     pub running_at: Timestamp,
+    /// When its status was last read for resolves.
+    pub status_read_at: Timestamp,
+    /// Whether its list of alerts may be read for a mere precaution. That is expensive at a large site.
+    pub may_list: bool,
 }
 
 impl Contact {
@@ -118,6 +124,8 @@ impl Contact {
             serving_since: Timestamp::ZERO,
             dispatches_at: Timestamp::ZERO,
             running_at: Timestamp::MAX,
+            status_read_at: Timestamp::ZERO,
+            may_list: true,
         }
     }
 }

@@ -283,6 +283,8 @@ pub enum Resolve {
     Resent,
     /// The Alertmanager has it, but may have applied an old firing since.
     Repeated,
+    /// The Alertmanager had accepted it, and may have dropped it in a reload.
+    Renewed,
     /// The alert has timed out, and the Alertmanager lacks that end.
     Invented,
 }

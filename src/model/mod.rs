@@ -82,7 +82,8 @@ pub use self::json::{
     AlertStatus, AlertmanagerStatus, ApiLabelSet, ApiMatcher, ApiTime, ClusterStatus,
     GettableAlert, GettableSilence, MAX_ESCAPE_BYTES, PeerStatus, PostableAlert, PostableMatcher,
     PostableSilence, ReportedStatus, RequestError, decode_alerts, decode_silence, escaped_len,
-    push_alert, push_alert_end, push_alerts, push_json, push_labels, push_text, write_json,
+    parse_version, push_alert, push_alert_end, push_alerts, push_json, push_labels, push_text,
+    write_json,
 };
 pub use self::labels::{
     Iter as LabelIter, LabelMap, LabelSet, LabelSetBuilder, is_legacy_label_name,

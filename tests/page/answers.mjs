@@ -128,7 +128,7 @@ const tests = {
     await pause(3000);
     await tocsin.push([ended('Late', labels)]);
     if (setup === 'both roots') {
-      await eventually(async () => (await explained(tocsin, 'Late')).answer.outcome !== 'waiting');
+      await eventually(async () => (await explained(tocsin, 'Late')).answer.outcome === 'waiting');
       return assert.match(await openRow(site, 'Late', /Notified:\s*local/), /Local routes: local.* was notified/);
     }
 

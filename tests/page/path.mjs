@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer } from 'node:net';
 import { ALL, axeFaults, layoutFaults } from './pictures.mjs';
 import { SIZES, critical, drill, startForwarder, startSidecar } from './sidecars.mjs';
@@ -115,6 +116,14 @@ async function backlogGrows(context) {
   assert.equal(await page.getByText('accepts no alerts').count(), 1);
 }
 
+/** An Alertmanager that has just started would get a resolve without a firing only after 2m30s. */
+async function startBeforeOldAlertmanager() {
+  const status = JSON.stringify({ uptime: '2020-01-01T00:00:00.000Z' });
+  const mock = createHttpServer((request, response) => response.end(request.url === '/api/v2/status' ? status : ''));
+  await once(mock.listen(0, '127.0.0.1').unref(), 'listening');
+  return startForwarder({ url: `http://127.0.0.1:${mock.address().port}/` });
+}
+
 async function pushIsRejected({ page, tocsin }) {
   await page.goto(tocsin.url);
   await part(page, 'Unknown Senders No push yet').waitFor();
@@ -217,7 +226,7 @@ export const PATH_TESTS = [
   { name: 'the path has one sentence for a broken pager and backup', test: pagerAndBackupBreak, backupStatus: 400 },
   { name: 'the path blames an outage on the Alertmanagers alone', test: alertmanagerStops },
   { name: 'the path and its details count the same backlog', test: backlogGrows, start: startForwarder },
-  { name: 'the path colors a rejected push, but not an idle sender or a past loss', test: pushIsRejected, start: startForwarder },
+  { name: 'the path colors a rejected push, but not an idle sender or a past loss', test: pushIsRejected, start: startBeforeOldAlertmanager },
   { name: 'the path has nothing green without a connection', test: connectionIsLost },
   { name: 'the path opens 12 Alertmanagers and 30 pagers by keyboard', test: largeSite, start: startWithReplicas, config: manyPagers },
 ];

@@ -101,8 +101,10 @@ impl FactReader {
 
                 // An alert's firings close in order, or an earlier one would be taken for the
                 // latest.
-                may_close &= !may_be_late && is_final(&facts, old, clock.began_at);
-                if may_close {
+                let is_final = is_final(&facts, old, clock.began_at);
+                may_close &= !may_be_late && is_final;
+                let is_lost = || facts.without_late_delivery().loss().is_some();
+                if may_close || (labeled.is_reported_early && is_final && is_lost()) {
                     closed.push(*key);
                 }
                 if facts != *old.facts {

@@ -74,17 +74,7 @@ impl Store for ForwardStore {
 
     fn backlog(&self, to: Contact, fetch: Fetch) -> BoxFuture<PendingAlerts> {
         let engine = self.engine.clone();
-        let upstream = Arc::clone(&self.upstream);
-        Box::pin(async move {
-            // Another rule engine may have resolved an alert that is about to be sent again.
-            if fetch.refill.resends() {
-                let asked = engine.read(|state| state.engine.needs_logs_before_refill(state.now));
-                if asked.await == Some(true) {
-                    upstream.rounds.read_logs().await;
-                }
-            }
-            engine.backlog(to, fetch).await.unwrap_or_default()
-        })
+        Box::pin(async move { engine.backlog(to, fetch).await.unwrap_or_default() })
     }
 
     fn batch(&self, to: Contact, ids: Vec<AlertId>) -> BoxFuture<DueStates> {

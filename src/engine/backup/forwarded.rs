@@ -56,6 +56,8 @@ pub(crate) struct LabeledFiring {
     pub(crate) labels: LabelSet,
     /// Whether late delivery can still page for it.
     pub(crate) may_be_late: bool,
+    /// Whether the backup is told of its loss without waiting for that, because the outage goes on.
+    pub(crate) is_reported_early: bool,
     /// The entries that were not sent it late, because it was muted.
     pub(crate) muted_at: BTreeMap<[u8; 16], UpstreamMute>,
 }
@@ -146,12 +148,17 @@ impl Engine {
             {
                 let labels = stored.alert.labels.clone();
                 let may_be_late = self.ledger.may_owe(self.polled_at, slot, stored);
+                let is_reported_early = may_be_late
+                    && self.has_backup()
+                    && self.backup.missed.candidates.contains(key)
+                    && self.ledger.awaits_alertmanager(slot);
                 let muted_at = open.muted_at.get(key).cloned().unwrap_or_default();
                 all.push(LabeledFiring {
                     key: *key,
                     firing: firing.clone(),
                     labels,
                     may_be_late,
+                    is_reported_early,
                     muted_at,
                 });
             }

@@ -54,6 +54,17 @@ impl Engine {
         }
     }
 
+    /// That push was the `resolve` of a firing that tocsin has missed. Its late page may be lost too.
+    pub(in crate::engine) fn backup_on_missed_firing(
+        &mut self,
+        now: Timestamp,
+        id: AlertId,
+        resolve: &Alert,
+    ) {
+        self.open_firing(now, id, resolve, None);
+        self.end_firing(now, id, resolve.ends_at, resolve.ends_at);
+    }
+
     /// An alert is about to leave the store and its groups. Closing its firings reads both.
     pub(in crate::engine) fn backup_on_eviction(
         &mut self,

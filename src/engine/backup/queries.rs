@@ -27,27 +27,6 @@ impl Engine {
         self.backup.acceptances.returned_at > Some(read_at)
             || self.has_accepted_page_since(read_at, paging)
     }
-
-    /// Returns true if the logs should be read before a restarted Alertmanager is sent all firing
-    /// alerts. A log may show that one of them has resolved, and sending that one would page again.
-    #[must_use]
-    pub fn needs_logs_before_refill(&self, now: Timestamp) -> bool {
-        let Some(needs) = &self.delivery.needs else { return false };
-        let is_direct = |stored| {
-            let mut all = self.ledger.destinations().iter();
-            all.all(|state| self.delivery.direct.carries(stored, &state.destination))
-        };
-
-        // Only an alert that still fires, was accepted since the startup, and is not resent by
-        // Prometheus can be such a one.
-        self.evidence().is_some()
-            && self.alerts.iter().any(|stored| {
-                stored.fires(Audience::Routes, now)
-                    && stored.alert.updated_at >= self.delivery.grace.started_at
-                    && needs.unaccepted_push(stored.id).is_none()
-                    && !is_direct(stored)
-            })
-    }
 }
 
 /// For the task that polls the rule engine.
@@ -177,11 +156,6 @@ impl Engine {
                     .is_some_and(|stored| reported.sequence >= stored.changed)
         };
         outcomes.iter().filter(is_accepted).map(|reported| reported.id).collect()
-    }
-
-    /// Returns false if confirmation shows that the event has paged, or is not due to.
-    pub(in crate::engine) fn may_lack_page(&self, event: &StoredAlert) -> bool {
-        self.evidence().is_none() || self.is_awaited(event)
     }
 
     /// At how many entries of `alertmanagers` each alert's delivery is confirmed.

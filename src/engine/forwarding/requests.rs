@@ -9,7 +9,6 @@ use super::ledger::unnoticed::Unnoticed;
 use crate::engine::engine::Engine;
 use crate::engine::persist::record;
 use crate::engine::report::Report;
-use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::model::{
     Accepted, AlertId, Contact, Destination, DueStates, Fetch, LabelSet, PendingAlerts, Refill,
@@ -53,11 +52,8 @@ impl Engine {
             self.unwritten_records.push(record::restarted(now, destination));
         }
         let to = Recipient::new(to, &self.delivery.direct);
-        let (grace, needs) = (self.delivery.grace, self.delivery.needs.as_ref());
-        let has_ended =
-            |stored: &StoredAlert| needs.is_some_and(|it| it.evidence.has_ended(stored));
         let (excused, recorded) = self.ledger.skip_direct_resends(to, &self.alerts);
-        self.ledger.refill(now, to, refill, grace, &self.alerts, has_ended);
+        self.ledger.refill(now, to, refill, self.delivery.grace, &self.alerts);
         self.backup_on_skipped_resends(now, destination, &excused);
         self.report_forwarded(now, destination, &recorded);
         self.revision += u64::from(!recorded.is_empty());
@@ -101,24 +97,17 @@ impl Engine {
     /// Returns true if [`Input::Unreachable`](crate::engine::Input::Unreachable) would change anything.
     #[must_use]
     pub fn is_losing_events(&self, now: Timestamp, failing: &Destination) -> bool {
-        !self.events_in_doubt(now, failing).is_empty()
+        !self.ledger.timing_out(now, failing, &self.alerts).is_empty()
     }
 
-    /// The events that time out at a failing Alertmanager, which may have been stalled since it
-    /// accepted them. With confirmation, tocsin knows which of them need no second page.
-    fn events_in_doubt(&self, now: Timestamp, failing: &Destination) -> Vec<AlertSlot> {
-        let mut events = self.ledger.timing_out(now, failing, &self.alerts);
-        events.retain(|(_, stored)| self.may_lack_page(stored));
-        events.into_iter().map(|(slot, _)| slot).collect()
-    }
-
-    /// Returns true if an event has become doubtful.
+    /// A failing Alertmanager may have been stalled since it accepted the events that time out there.
+    /// Returns true if there are any.
     pub(in crate::engine) fn note_unreachable(
         &mut self,
         now: Timestamp,
         failing: &Destination,
     ) -> bool {
-        let slots = self.events_in_doubt(now, failing);
+        let slots = self.ledger.timing_out(now, failing, &self.alerts);
         self.ledger.doubt_events(failing, &slots);
         !slots.is_empty()
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::engine::routing::inhibit_rule::InhibitRule;
 use crate::engine::routing::plan::Plan;
 use crate::engine::routing::route::{RouteOptions, matches_all};
-use crate::model::{LabelSet, RelabelRule, Timestamp, hash_labels, relabel_for_entry};
+use crate::model::{GroupBy, LabelSet, RelabelRule, Timestamp, hash_labels, relabel_for_entry};
 
 /// A route with a longer `group_interval` is no pager's.
 const MAX_INTERVAL: Duration = Duration::from_mins(15);
@@ -104,9 +104,19 @@ impl Routing {
 
     /// Returns true if each route that notifies the alert groups it by `alertname`.
     pub(super) fn groups_by_name(&self, labels: &LabelSet) -> bool {
-        let Some(plan) = &self.plan else { return false };
-        let routes = self.notifying_routes(plan, labels);
-        routes.iter().all(|route| route.group_labels(labels).get("alertname").is_some())
+        self.is_grouped(labels, |route| route.group_labels(labels).get("alertname").is_some())
+    }
+
+    /// Returns true if no other alert can share a group with this one.
+    pub(super) fn is_always_alone(&self, labels: &LabelSet) -> bool {
+        self.is_grouped(labels, |route| route.group_by == GroupBy::All)
+    }
+
+    fn is_grouped(&self, labels: &LabelSet, is_wanted: impl Fn(&RouteOptions) -> bool) -> bool {
+        self.plan.as_ref().is_some_and(|plan| {
+            self.notifying(plan, labels)
+                .all(|(index, route)| shows_group_by(plan, index) && is_wanted(route))
+        })
     }
 
     /// Returns true if time intervals mute each of the alert's routes throughout this period.
@@ -123,13 +133,33 @@ impl Routing {
     }
 
     fn notifying_routes<'a>(&self, plan: &'a Plan, labels: &LabelSet) -> Vec<&'a RouteOptions> {
-        let routes = self.sent(labels).into_iter().flat_map(|labels| plan.routes.matching(&labels));
-        let notifying = routes.filter(|route| plan.integrations_of(*route).next().is_some());
-        notifying.filter_map(|route| Some(&*plan.routes.get(route)?.options)).collect()
+        self.notifying(plan, labels).map(|(_, route)| route).collect()
     }
 
-    /// The alert's groups. Most routes group by `alertname`, so that is assumed without a plan.
+    fn notifying<'a>(
+        &self,
+        plan: &'a Plan,
+        labels: &LabelSet,
+    ) -> impl Iterator<Item = (usize, &'a RouteOptions)> + use<'a> {
+        let routes = self.sent(labels).into_iter().flat_map(|labels| plan.routes.matching(&labels));
+        let notifying = routes.filter(|route| plan.integrations_of(*route).next().is_some());
+        notifying.filter_map(|route| Some((route, &*plan.routes.get(route)?.options)))
+    }
+
+    /// The groups that the alert may share with others. A route that may hide its `group_by` counts as one.
     pub(super) fn groups(&self, labels: &LabelSet) -> impl Iterator<Item = GroupKey> + use<> {
+        let plan = self.plan.clone();
+        let is_known = move |route| plan.as_ref().is_none_or(|plan| shows_group_by(plan, route));
+        self.listed_groups(labels)
+            .map(move |(route, hash)| (route, if is_known(route) { hash } else { 0 }))
+    }
+
+    /// The alert's groups, if the status hides nothing. Most routes group by `alertname`, so that is assumed
+    /// without a plan.
+    pub(super) fn listed_groups(
+        &self,
+        labels: &LabelSet,
+    ) -> impl Iterator<Item = GroupKey> + use<> {
         let groups = self.sent(labels).map(|labels| match &self.plan {
             None => vec![(0, hash_labels(&labels.only(|name| name == "alertname")))],
             Some(plan) => {
@@ -140,6 +170,11 @@ impl Routing {
         });
         groups.into_iter().flatten()
     }
+}
+
+/// The status omits `group_by: []`, so a child route without its own may not inherit its parent's.
+fn shows_group_by(plan: &Plan, route: usize) -> bool {
+    route == 0 || plan.definition().routes.get(route).is_some_and(|it| it.group_by.is_some())
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use super::backup_snapshot;
 use super::codec::{DecodeError, Reader};
 use super::legacy::v12;
 use crate::engine::forwarding::late::ended::EndedFiring;
+use crate::engine::forwarding::late::only_paths::OnlyPaths;
 use crate::engine::forwarding::late::state::Unseen;
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::removed::Removed;
@@ -27,6 +28,9 @@ struct Stored<D> {
     destinations: Vec<D>,
     ended: BTreeMap<AlertId, EndedFiring>,
     removed: Vec<Removed>,
+    /// Since version 14.
+    #[serde(default, skip_serializing_if = "OnlyPaths::is_empty")]
+    only_paths: OnlyPaths,
 }
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
@@ -55,7 +59,8 @@ pub(super) fn section(ledger: &Ledger, alerts: &Alerts) -> Option<(u8, Vec<u8>)>
     {}
 
     let (ended, removed) = (ledger.ended.all().clone(), ledger.removed.clone());
-    let stored = Stored { tracks_since: ledger.tracks_since, destinations, ended, removed };
+    let (tracks_since, only_paths) = (ledger.tracks_since, ledger.only_paths.clone());
+    let stored = Stored { tracks_since, destinations, ended, removed, only_paths };
     backup_snapshot::section(FORWARDING, &stored)
 }
 
@@ -83,19 +88,21 @@ pub(super) fn restore(
     }
     stored.ended.into_iter().for_each(|(id, ended)| ledger.ended.insert(id, ended));
     (ledger.tracks_since, ledger.removed) = (stored.tracks_since, stored.removed);
+    ledger.only_paths = stored.only_paths;
     Ok(())
 }
 
 fn read<D: DeserializeOwned + Into<StoredDestination>>(
     content: &[u8],
 ) -> Result<Stored<StoredDestination>, DecodeError> {
-    let Stored::<D> { tracks_since, destinations, ended, removed } =
+    let Stored::<D> { tracks_since, destinations, ended, removed, only_paths } =
         Reader::new(content).value("forwarding state")?;
     Ok(Stored {
         tracks_since,
         destinations: destinations.into_iter().map(D::into).collect(),
         ended,
         removed,
+        only_paths,
     })
 }
 

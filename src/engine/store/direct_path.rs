@@ -7,6 +7,7 @@
 //! Records and snapshots store this type, so the order of its fields is part of the journal format.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -32,9 +33,17 @@ pub struct DirectPath {
     /// Whether that list has this tocsin, and nothing else.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_only_path: bool,
+    /// For each of `unreached`: since when the counters have shown no error. Not durable.
+    #[serde(skip)]
+    pub error_free_since: BTreeMap<Arc<str>, Timestamp>,
 }
 
 impl DirectPath {
+    /// The period in which Prometheus has delivered every push to an Alertmanager that tocsin does not reach.
+    pub(in crate::engine) fn lockout(&self, at: &Destination) -> Option<Range<Timestamp>> {
+        Some(*self.error_free_since.get(&at.url)?..(*self.unreached.get(&at.url)?)?)
+    }
+
     /// Returns true if the alert is direct at this Alertmanager.
     pub(in crate::engine) fn carries(&self, stored: &StoredAlert, to: &Destination) -> bool {
         self.resends(stored) && self.listed.contains(&to.url)

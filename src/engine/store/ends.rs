@@ -80,7 +80,9 @@ impl StoredAlert {
         let has_grace = self.grace.millis > 0
             && match to {
                 Audience::Sender => false,
-                Audience::Alertmanagers => self.grace.reach == Reach::Everyone,
+                Audience::Alertmanagers => {
+                    self.grace.reach == Reach::Everyone && !self.alert.timeout
+                }
                 Audience::Routes => self.grace.reach != Reach::SecondRoot,
                 // An event that only waits for the backup inhibits nothing, and has ended locally.
                 Audience::Inhibition => {

@@ -46,7 +46,7 @@ impl Engine {
     /// 2. The alerts of a much larger name, so that a noisy rule costs only its own alerts.
     /// 3. Resolved alerts with a pending change, and only for a firing alert: rule engines resend
     ///    resolves, so each evicted one would come back and evict the next. A name that is in the
-    ///    store already may be the noisy one, so it evicts only its own.
+    ///    store already may be the noisy one, so it evicts only its own. Those that are owed a page go last.
     pub(in crate::engine) fn evict_to_fit(
         &mut self,
         now: Timestamp,
@@ -108,7 +108,9 @@ impl Engine {
     ) -> Vec<AlertId> {
         let resolved = (self.alerts.slots())
             .filter(|(slot, stored)| stored.has_ended(now) && may_go(*slot, stored))
-            .map(|(_, stored)| (stored.resolved_at(), stored.id));
+            .map(|(slot, stored)| {
+                ((self.is_owed_page(slot, stored), stored.resolved_at()), stored.id)
+            });
         self.first_to_evict(resolved.collect(), usize::MAX)
     }
 
@@ -130,11 +132,15 @@ impl Engine {
         }
     }
 
+    /// Returns true if an alert that has ended may still be sent as firing.
+    fn is_owed_page(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
+        self.ledger.keeps(slot) || self.ledger.may_owe(self.polled_at, slot, stored)
+    }
+
     /// Returns true if the alert may still be sent to an Alertmanager or a receiver.
     fn is_needed(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
         self.ledger.is_pending(slot)
-            || self.ledger.keeps(slot)
-            || self.ledger.may_owe(self.polled_at, slot, stored)
+            || self.is_owed_page(slot, stored)
             || self.ledger.is_at_removed(stored)
             || self.delivery.holds(stored.id, &stored.alert.labels)
     }

@@ -5,6 +5,8 @@ use tracing::{info, warn};
 
 use super::Manager;
 use super::state::State;
+use crate::forward::alertmanager::Alertmanager;
+use crate::model::GateReason;
 
 impl Manager {
     /// Finishes the requests in flight and, with `drain_on_shutdown`, sends the queues until the
@@ -12,6 +14,9 @@ impl Manager {
     pub(super) async fn drain(&self, state: &mut State) {
         info!(component = "notifier", "Stopping notification manager...");
         self.take_inbox(state);
+        let waiting =
+            state.active_mut().filter(|it| it.gate_reason() == Some(GateReason::NextStatus));
+        waiting.for_each(Alertmanager::refetch_backlog);
 
         let deadline = Instant::now() + self.0.options.drain_timeout;
         loop {

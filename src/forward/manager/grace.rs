@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::Manager;
 use super::outdated::PRECISION;
 use super::state::State;
-use crate::forward::listing::{Listing, Names};
+use crate::forward::listing::{Filter, Listing};
 use crate::forward::post::{Api, Listed};
 use crate::forward::set::Entry;
 use crate::model::{Accepted, AlertId, RESEND_TIME, Timestamp, Timing, Urgency};
@@ -61,11 +61,11 @@ impl Manager {
     ) -> BTreeSet<AlertId> {
         let (mut unanswered, mut newer) =
             (BTreeSet::from_iter(states.iter().map(|it| it.id)), BTreeSet::new());
+        let filter = Filter::of(&Vec::from_iter(states.iter().map(|it| &it.alert.labels)));
         for url in urls.iter().filter(|_| !states.is_empty()) {
             let status = entry.client.status(Arc::clone(url), entry.config.timeout).await;
             let Ok(Api::V2 { started_at }) = status.map(|it| it.api) else { continue };
-            let Some(firing) = Listing::read(entry, url, Names::of(states.iter())).await.firing
-            else {
+            let Some(firing) = Listing::read(entry, url, filter.clone()).await.firing else {
                 continue;
             };
 

@@ -7,9 +7,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::Manager;
 use super::state::{Recipient, SendResult};
-use crate::forward::listing::{Listing, Names};
+use crate::forward::listing::{Filter, Listing};
 use crate::forward::post::Listed;
 use crate::model::{Accepted, Alert, ChangeOutcome, FiringEnd, Resolve, Suppression, Timing};
 
@@ -43,12 +45,14 @@ impl Manager {
             return Ok(states);
         }
 
-        let names = Names::of(states.iter().filter(is_late));
-        let listing = match to.observed.listing(&names) {
-            Some(listing) => listing,
-            // A backlog of many names would otherwise take one listing for each batch.
-            None if to.observed.has_listing() => self.list_firing(to, Names::All).await?,
-            None => self.list_firing(to, names).await?,
+        let wanted = Vec::from_iter(states.iter().filter(is_late).map(|it| &it.alert.labels));
+        let listing = match to.observed.listing() {
+            Some(listing) if listing.covers(&wanted) => listing,
+            // A long backlog would otherwise take one listing for each batch.
+            Some(_) if to.queued >= self.0.options.max_batch_size => {
+                self.list_firing(to, Filter::default()).await?
+            }
+            _ => self.list_firing(to, Filter::of(&wanted)).await?,
         };
 
         let (mut send, mut outdated, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
@@ -64,13 +68,18 @@ impl Manager {
         Ok(send)
     }
 
-    async fn list_firing(&self, to: &Recipient, names: Names) -> Result<Arc<Listing>, SendResult> {
-        match to.handshake_before_alerts(&*self.0.store).await {
+    async fn list_firing(
+        &self,
+        to: &Recipient,
+        filter: Filter,
+    ) -> Result<Arc<Listing>, SendResult> {
+        match to.handshake_before_resolves(&*self.0.store).await {
             SendResult::Connected if to.has_begun_to_hold() => Err(SendResult::Outdated),
             SendResult::Connected => {
+                let began = Instant::now();
                 let listing =
-                    Arc::new(Listing::read(&to.entry, &to.contact.destination.url, names).await);
-                to.observed.set_listing(Arc::clone(&listing));
+                    Arc::new(Listing::read(&to.entry, &to.contact.destination.url, filter).await);
+                to.observed.set_listing(Arc::clone(&listing), began.elapsed());
                 Ok(listing)
             }
             interrupted => Err(interrupted),

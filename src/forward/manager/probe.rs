@@ -7,20 +7,16 @@ use super::state::{Recipient, SendResult, TaskResult};
 use crate::forward::post::PostVerdict;
 use crate::model::{Destination, FailureReason, Fetch, GateReason, Refill, Urgency};
 
-/// Without a backup: the probe interval, and how old a target's status may be when a request is sent.
+/// The default probe interval, and how old a target's status may be when a request is sent.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 const MAX_STATUS_AGE: Duration = Duration::from_mins(1);
 
 impl Manager {
-    /// Each Alertmanager that has accepted nothing for a while is sent an empty list. A backup sets
-    /// its own `interval` for that, and `None` means that there is no backup.
+    /// Each Alertmanager that has accepted nothing for a while is sent an empty list. A backup asks
+    /// for a shorter `interval`, and `None` restores the default.
     pub fn set_probe_interval(&self, interval: Option<Duration>) {
         self.0.probe_interval.send_replace(interval);
         self.set_more();
-    }
-
-    pub(super) fn has_backup(&self) -> bool {
-        self.0.probe_interval.borrow().is_some()
     }
 
     pub(super) fn probe_interval(&self) -> Duration {
@@ -61,7 +57,7 @@ impl Manager {
         to.unsent(Vec::new(), sent)
     }
 
-    async fn post_probe(&self, to: &Recipient) -> SendResult {
+    pub(super) async fn post_probe(&self, to: &Recipient) -> SendResult {
         let mut sent = self.post_empty(to, &self.0.options.id, to.entry.config.timeout).await;
         // No alert is to blame for the failure of an empty list.
         if let SendResult::Responded { verdict, .. } = &mut sent {

@@ -78,7 +78,7 @@ impl Manager {
                 if !alertmanager.observed.identity(|it, _| it.is_identified()) => {}
             SendResult::Connected => alertmanager.health.mark_healthy(now),
             SendResult::Restarted(at) => {
-                alertmanager.found_process(at, refill, self.has_backup(), (now, instant));
+                alertmanager.found_process(at, refill, (now, instant));
                 // After a restart, the store returns the batch with the refill.
                 if !refill.is_restart() {
                     alertmanager.put_back(batch.ids, now, instant);

@@ -13,7 +13,8 @@ use crate::forward::post::{PostError, PostRequest, PostVerdict};
 use crate::forward::set::Entry;
 use crate::forward::unanswered::Effect;
 use crate::model::{
-    Accepted, AlertId, ChangeOutcome, DueStates, ForwardOutcome, Suppression, Timestamp, Timing,
+    Accepted, AlertId, ChangeOutcome, DueStates, ForwardOutcome, GateReason, Suppression,
+    Timestamp, Timing,
 };
 
 /// Timeout of the empty request that diagnoses a failure.
@@ -24,6 +25,9 @@ const REJECTION_RETRIES: usize = 2;
 /// How long a late event follows an alert that has overtaken it. By default, `resolve_timeout` equals
 /// `group_interval`, so the event then just outlasts the flush that follows the one it has missed.
 const LATE_EVENT_DELAY: Duration = Duration::from_millis(300);
+
+/// A backlog of resolves reads the status again this often.
+const MAX_SHARED_STATUS_AGE: Duration = Duration::from_secs(1);
 
 /// The body of a request.
 struct Payload {
@@ -38,7 +42,10 @@ enum Content {
     Empty,
     Firing,
     /// At least one resolve, which can close a whole incident at a process that has restarted. Or a late firing, whose hold ends only once the same process has responded.
-    Resolves,
+    Resolves {
+        /// The status must have been read after this time.
+        pushed_at: Timestamp,
+    },
 }
 
 impl Manager {
@@ -50,7 +57,13 @@ impl Manager {
         self.leave_out(to, &dropped, ChangeOutcome::Suppressed(Suppression::Relabel)).await;
 
         let states = self.without_silenced(to, states).await;
-        let mut result = self.send_states(to, ids, states).await;
+        let is_held = held.is_some_and(|it| it.reason == GateReason::OtherSenders);
+        let mut result = if is_held && states.is_empty() {
+            // A push still finds a closed connection, and so another restart.
+            to.unsent(Vec::new(), self.post_probe(to).await)
+        } else {
+            self.send_states(to, ids, states).await
+        };
         if let TaskResult::Posted { batch, .. } = &mut result {
             batch.held = held;
         }
@@ -131,11 +144,16 @@ impl Manager {
         path: &Arc<str>,
     ) -> SendResult {
         let now = (self.0.options.clock)();
-        let has_end =
-            states.iter().any(|it| matches!(it.timing, Timing::Resolve(..) | Timing::Ended(_)));
+        let pushes = states.iter().filter_map(|it| match it.timing {
+            Timing::Resolve(..) => Some(it.alert.updated_at),
+            Timing::Ended(_) => Some(Timestamp::MAX),
+            Timing::AsPushed | Timing::LateEvent => None,
+        });
         let payload = Payload {
             body: self.body(&to.entry, states),
-            content: if has_end { Content::Resolves } else { Content::Firing },
+            content: pushes
+                .max()
+                .map_or(Content::Firing, |pushed_at| Content::Resolves { pushed_at }),
             valid_until: first_timeout(states),
         };
 
@@ -161,7 +179,7 @@ impl Manager {
 
     /// Posts `payload`. A handshake precedes each new connection and follows each failure, because a
     /// restarted Alertmanager must get the firing alerts first. A connection to a proxy outlives
-    /// the Alertmanager behind it, so a handshake also precedes each resolve, and is repeated periodically.
+    /// the Alertmanager behind it, so one also comes between a resolve's push and its request, and is repeated periodically.
     ///
     /// The handshake can take seconds, or hours if the machine sleeps. So the payload is checked again
     /// after it.
@@ -175,7 +193,7 @@ impl Manager {
         let Payload { body, content, valid_until } = payload;
         let is_outdated = || {
             (self.0.options.clock)() >= valid_until
-                || (content == Content::Resolves && to.has_begun_to_hold())
+                || (matches!(content, Content::Resolves { .. }) && to.has_begun_to_hold())
         };
         if is_outdated() {
             return SendResult::Outdated;
@@ -192,7 +210,7 @@ impl Manager {
         };
 
         let may_have_restarted = to.is_failing
-            || content == Content::Resolves
+            || matches!(content, Content::Resolves { pushed_at } if !self.has_status_after(to, pushed_at))
             || to.observed.is_due(self.max_status_age())
             || to.observed.start_delay(|it| it.is_read_due(to.now));
         let mut response = if may_have_restarted {
@@ -203,9 +221,8 @@ impl Manager {
         if matches!(response, Err(PostError::NoConnection)) {
             let handshake = match content {
                 Content::Empty => to.handshake(&*self.0.store).await,
-                Content::Firing | Content::Resolves => {
-                    to.handshake_before_alerts(&*self.0.store).await
-                }
+                Content::Firing => to.handshake_before_alerts(&*self.0.store).await,
+                Content::Resolves { .. } => to.handshake_before_resolves(&*self.0.store).await,
             };
             response = match handshake {
                 SendResult::Connected if is_outdated() => return SendResult::Outdated,
@@ -218,6 +235,13 @@ impl Manager {
         }
 
         to.responded(response, started.elapsed())
+    }
+
+    fn has_status_after(&self, to: &Recipient, pushed_at: Timestamp) -> bool {
+        let (now, read_at) = ((self.0.options.clock)(), to.observed.read_for_resolves_at());
+        read_at
+            .map(|at| at.elapsed())
+            .is_some_and(|age| age < MAX_SHARED_STATUS_AGE && pushed_at < now - age)
     }
 
     /// Checks a status that blames the alerts, because a proxy may respond with it to everything, as

@@ -19,7 +19,7 @@ use crate::forward::post::{
     Api, ForwardError, PostError, PostResponse, PostVerdict, StatusResponse,
 };
 use crate::forward::set::{AlertmanagerSet, Entry};
-use crate::forward::start_delay::StartDelay;
+use crate::forward::start_delay::{Dispatch, Gauge};
 use crate::forward::store::Store;
 use crate::forward::unanswered::Unanswered;
 use crate::forward::view::QueueView;
@@ -63,6 +63,8 @@ pub(super) struct Recipient {
     pub(super) unanswered: Unanswered,
     /// When it last accepted alerts.
     pub(super) delivered_at: Option<Instant>,
+    /// How many alerts wait behind this request.
+    pub(super) queued: usize,
     /// Whether the last request failed.
     pub(super) is_failing: bool,
     pub(super) gate_reason: Option<GateReason>,
@@ -91,6 +93,7 @@ impl Recipient {
             observed: alertmanager.observed.clone(),
             unanswered: alertmanager.unanswered.clone(),
             delivered_at: alertmanager.delivered_at,
+            queued: alertmanager.queue.len(),
             is_failing: alertmanager.is_failing(),
             gate_reason: alertmanager.gate_reason(),
             defers_verification: alertmanager.defers_verification(step),
@@ -132,15 +135,18 @@ impl Recipient {
     /// Only an Alertmanager has a start delay, and its status has a configuration.
     async fn check_start_delay(&self, status: &StatusResponse) {
         let Api::V2 { started_at } = status.api else { return };
-        let is_dispatching = || {
-            let url = Arc::clone(&self.contact.destination.url);
-            self.entry.client.is_dispatching(url, self.entry.config.timeout)
-        };
-        if self.observed.start_delay(|it| it.on_status(started_at, self.now))
-            && (status.config.is_none() || is_dispatching().await)
-        {
-            self.observed.start_delay(StartDelay::end);
+        if !self.observed.start_delay(|it| it.on_status(started_at, self.now)) {
+            return;
         }
+
+        let url = Arc::clone(&self.contact.destination.url);
+        let dispatch = match Gauge::of(status.version) {
+            _ if status.config.is_none() => Dispatch::Running,
+            Gauge::NotNeeded => Dispatch::Running,
+            Gauge::Misleading => Dispatch::Unknown,
+            Gauge::ShowsDelay => self.entry.client.dispatch(url, self.entry.config.timeout).await,
+        };
+        self.observed.start_delay(|it| it.on_read(dispatch, self.now));
     }
 
     fn log_new_process(&self, started_at: Timestamp) {
@@ -162,6 +168,16 @@ impl Recipient {
             return SendResult::Connected;
         }
         self.handshake(store).await
+    }
+
+    /// Like [`Self::handshake_before_alerts`]. The resolves that were pushed before it share its status.
+    pub(super) async fn handshake_before_resolves(&self, store: &dyn Store) -> SendResult {
+        let began = Instant::now();
+        let result = self.handshake_before_alerts(store).await;
+        if matches!(result, SendResult::Connected) {
+            self.observed.set_read_for_resolves(began);
+        }
+        result
     }
 
     /// Fetches the Alertmanager's pending alerts from the store.

@@ -27,5 +27,5 @@ pub use encode::{push_alert, push_alert_end, push_alerts};
 pub use go::{MAX_ESCAPE_BYTES, escaped_len, push_json, push_labels, push_text, write_json};
 pub use request::RequestError;
 pub use silences::decode_silence;
-pub use status::ReportedStatus;
+pub use status::{ReportedStatus, parse_version};
 pub use time::ApiTime;

@@ -24,6 +24,13 @@ pub struct ReportedStatus {
     pub tocsin: Value,
 }
 
+/// The first two numbers of a program's version.
+#[must_use]
+pub fn parse_version(text: &str) -> Option<(u32, u32)> {
+    let mut numbers = text.trim_start_matches('v').split('.').map(str::parse);
+    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+}
+
 impl ReportedStatus {
     /// Fails only if `body` is not JSON.
     pub fn decode(body: &[u8]) -> Result<Self, serde_json::Error> {

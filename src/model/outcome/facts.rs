@@ -249,6 +249,14 @@ impl FiringFacts {
             || !matches!(self.backup, AtBackup::Idle | AtBackup::Absent)
     }
 
+    /// The facts if no late page were to follow.
+    #[must_use]
+    pub fn without_late_delivery(&self) -> Self {
+        let mut facts = self.clone();
+        facts.pagers.iter_mut().for_each(|page| page.set_late(false));
+        facts
+    }
+
     /// How long after its end a page can still arrive. A flush can retry until its group's next one.
     #[must_use]
     pub fn retry_time(&self) -> Duration {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::alertmanager::Outline;
 use crate::confirm::{ReadConfig, UnknownReason};
 use crate::engine::{Plan, PlanDefinition};
-use crate::model::{ReportedStatus, Timestamp, truncate_for_display};
+use crate::model::{ReportedStatus, Timestamp, parse_version, truncate_for_display};
 
 /// The field `tocsin` of a tocsin's status: what `config.original` does not show.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,8 +106,7 @@ fn check_tocsin(status: Option<&DeliveryStatus>) -> Result<(), UnknownReason> {
 
 /// Alertmanager reports `mutedBy` from 0.28.
 fn has_muted_by(version: &str) -> bool {
-    let mut numbers = version.trim_start_matches('v').split('.').map(str::parse::<u32>);
-    matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= (0, 28))
+    parse_version(version) >= Some((0, 28))
 }
 
 impl Member {

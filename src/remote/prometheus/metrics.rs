@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::model::parse_version;
 use crate::remote::exposition::{Labels, parse_sample, split_name};
 
 /// The rule engines that report their last reload, by the prefix of that metric.
@@ -174,11 +175,6 @@ impl OverflowWatch {
 /// Empty if it is missing.
 fn label<'a>(labels: &'a Labels<'_>, name: &str) -> &'a str {
     labels.get(name).map_or("", String::as_str)
-}
-
-fn parse_version(text: &str) -> Option<(u32, u32)> {
-    let mut numbers = text.split('.').map(str::parse);
-    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
 }
 
 #[cfg(test)]

@@ -225,7 +225,7 @@ async fn a_chain_loses_no_alert_without_the_group() {
     let first = launched_as(first, NOBODY, "").await.start().await;
     assert!(Client::of(NOBODY).can_read(&first.address()).await, "tocsin's own user");
 
-    // After a restart, a script's resolve would wait for minutes, for senders that bypass tocsin.
+    // After a restart, a resolve waits for senders that bypass tocsin, unless a rule engine resends it.
     let push = async |number: &str, ends_in: i64| {
         let alert = json!({
             "labels": { "n": number },
@@ -244,7 +244,10 @@ async fn a_chain_loses_no_alert_without_the_group() {
     push("0", -1).await;
     push("2", 3600).await;
     second.start().await;
-    let has_all = async || (second.firing("n").await == ["1", "2"]).then_some(());
+    let has_all = async || {
+        push("0", -1).await;
+        (second.firing("n").await == ["1", "2"]).then_some(())
+    };
     eventually("the second has every change", has_all).await;
 }
 

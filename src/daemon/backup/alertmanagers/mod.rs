@@ -12,7 +12,6 @@ pub(crate) mod logs;
 mod lost_copies;
 mod plans;
 mod replicas;
-mod rounds;
 mod silence_copy;
 mod silence_owners;
 mod silenced;
@@ -27,7 +26,6 @@ pub use self::alert_status::UpstreamStatus;
 pub(crate) use self::changes::{ChangeNotes, FreshCopies};
 use self::edit_log::EditLog;
 pub(crate) use self::handover_plan::{ChangeStatus, new_silence_id, superseded};
-use self::rounds::RoundRequests;
 use self::silenced::SilencedCache;
 pub use self::silenced::UpstreamSilences;
 pub(crate) use self::status_reader::StatusReader;
@@ -75,7 +73,6 @@ pub(crate) struct Upstream {
     handover_errors: Mutex<BTreeMap<Arc<str>, Vec<String>>>,
     silenced: SilencedCache,
     pub(crate) status: StatusReader,
-    pub(crate) rounds: RoundRequests,
 }
 
 impl Upstream {
@@ -97,7 +94,6 @@ impl Upstream {
             handover_errors: Mutex::default(),
             silenced: SilencedCache::default(),
             status: StatusReader::new(),
-            rounds: RoundRequests::default(),
         }
     }
 

@@ -67,7 +67,7 @@ impl ActiveAlerts {
     }
 
     /// The alerts pass through each of `relabeling` on their way to the store.
-    fn of(rules: &[Rule], relabeling: &[&IntakeRules]) -> Self {
+    pub(super) fn of(rules: &[Rule], relabeling: &[&IntakeRules]) -> Self {
         let stored = |listed: &LabelSet| {
             let mut labels = listed.clone();
             let is_kept = relabeling.iter().all(|rules| rules.relabel(&mut labels).is_none());

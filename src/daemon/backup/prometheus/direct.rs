@@ -79,7 +79,9 @@ impl DirectWatch {
         let (sender, has_list) = (observed.expected_sender(), observed.state.has_list);
         let is_only_path = has_list && observed.state.targets.has_only_own();
         let is_ready = observed.ready.is_ok();
-        DirectPath { sender, is_ready, listed, unreached, has_list, is_only_path }
+        let since = |url: &Arc<str>| Some((Arc::clone(url), proof.error_free_since(url)?));
+        let error_free_since = unreached.keys().filter_map(since).collect();
+        DirectPath { sender, is_ready, listed, unreached, has_list, is_only_path, error_free_since }
     }
 
     /// The push URLs to which Prometheus has delivered since tocsin's requests began to fail.

@@ -47,6 +47,8 @@ struct Target {
     failures: Option<(Timestamp, Timestamp)>,
     /// The last poll that found new deliveries.
     delivered_at: Option<Timestamp>,
+    /// The last poll that found new errors, or else the first.
+    error_free_since: Option<Timestamp>,
 }
 
 impl Target {
@@ -55,7 +57,9 @@ impl Target {
             // Prometheus has restarted.
             self = Self::default();
         }
+        self.error_free_since.get_or_insert(now);
         if counters.errors > self.counters.errors {
+            self.error_free_since = Some(now);
             self.failures = Some((self.failures.map_or(now, |(first, _)| first), now));
         } else if counters.sent > self.counters.sent {
             self.failures = None;
@@ -98,7 +102,9 @@ impl Proof {
                     self.target(url).copied().unwrap_or_default().update(*counters, now)
                 }
                 // The first read is only a baseline.
-                _ => Target { counters: *counters, ..Target::default() },
+                _ => {
+                    Target { counters: *counters, error_free_since: Some(now), ..Target::default() }
+                }
             };
             targets.insert(with_api_v2(url), target);
         }
@@ -118,6 +124,10 @@ impl Proof {
 
     pub(super) fn delivered_at(&self, url: &str) -> Option<Timestamp> {
         self.target(url)?.delivered_at
+    }
+
+    pub(super) fn error_free_since(&self, url: &str) -> Option<Timestamp> {
+        self.target(url)?.error_free_since
     }
 
     pub(super) fn withdraw(&mut self, now: Timestamp) {

@@ -97,7 +97,7 @@ impl SimulatedPolls {
     /// down.
     pub(crate) fn poll_rules(
         &mut self,
-        rules: Option<&[(String, RuleState)]>,
+        rules: Option<&[(LabelSet, RuleState)]>,
         has_reloaded: bool,
         engine: &Engine,
         (now, world_time): (Timestamp, Timestamp),
@@ -114,7 +114,7 @@ impl SimulatedPolls {
             return false;
         };
 
-        observed.rules = Ok(rules.iter().map(|(name, state)| rule(name, *state)).collect());
+        observed.rules = Ok(rules.iter().map(|(labels, state)| rule(labels, *state)).collect());
         observed.rules_read_at = Some(now);
         self.read_rules_at = world_time + if are_new { RETRY_DELAY } else { READ_PERIOD };
         true
@@ -131,7 +131,7 @@ impl SimulatedPolls {
         let found = Found {
             left_out: TimedOut::left_out(engine, now),
             timed_out,
-            active: ActiveAlerts::default(),
+            active: ActiveAlerts::of(self.observed.rules.as_deref().unwrap_or_default(), &[]),
         };
         let instant = self.started_at.1 + world_time.since(self.started_at.0);
         let dropped = self.timeouts.dropped(&found, &self.observed, false, now);
@@ -142,7 +142,9 @@ impl SimulatedPolls {
     }
 }
 
-fn rule(name: &str, state: RuleState) -> Rule {
+/// A rule with one alert.
+fn rule(alert: &LabelSet, state: RuleState) -> Rule {
+    let name = alert.get("alertname").unwrap_or_default();
     let known = LabelSet::from_iter([("alertname", name)]);
     Rule {
         name: name.to_owned(),
@@ -153,7 +155,7 @@ fn rule(name: &str, state: RuleState) -> Rule {
         hold: Duration::ZERO,
         is_constant: false,
         state,
-        alerts: Vec::new(),
+        alerts: Vec::from_iter((state != RuleState::Inactive).then(|| alert.clone())),
         health: RuleHealth::Ok,
     }
 }

@@ -38,8 +38,7 @@ pub(crate) enum EventStep {
     Hold,
     /// The backup waits no longer, and the event fires until this time.
     Release(Timestamp),
-    /// The event was muted until its timeout. A late copy could page after the mute, so none is
-    /// forwarded.
+    /// Only in records up to version 13: the event was muted until its timeout, and was not forwarded.
     Discard,
 }
 

@@ -97,9 +97,6 @@ impl Engine {
             EventPage::Due if stored.outlives_timeout() => Some(EventStep::Advance(page)),
             EventPage::Due if self.is_explained_by_mute(stored) => None,
             EventPage::Due => Some(EventStep::Hold),
-            EventPage::Muted { .. } if self.is_muted_at(stored, stored.end(Audience::Sender)) => {
-                Some(EventStep::Discard)
-            }
             EventPage::Muted { .. } | EventPage::GroupWait { .. } => None,
         }
     }

@@ -12,7 +12,8 @@
 //! | The first read from 10:07:30 | `close_firing` | Is counted, and queued for `PagesMissed` if its page was lost |
 //!
 //! The last wait is `group_wait` plus `group_interval`. A firing that every pager has confirmed
-//! skips it. One that is delivered late stays open until its hold has ended.
+//! skips it. One that is delivered late stays open until its hold has ended. A backup does not wait for
+//! that: it gets `PagesMissed` while the outage lasts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -207,10 +208,21 @@ impl Engine {
         }
 
         for &key in &changes.closed {
-            if self.open(key).is_some_and(|it| it.facts.phase == FiringPhase::Read) {
+            let Some(open) = self.open(key).filter(|it| it.facts.phase == FiringPhase::Read) else {
+                continue;
+            };
+            if self.has_backup() && self.may_be_late(now, key.alert()) {
+                let fired = open.span.began_at..open.span.ended_at.unwrap_or(now);
+                self.queue_if_missed(now, key, &open.facts.without_late_delivery(), fired);
+            } else {
                 self.close_firing(now, key);
             }
         }
+    }
+
+    fn may_be_late(&self, now: Timestamp, id: AlertId) -> bool {
+        let stored = self.alerts.slot_of_id(id).zip(self.alerts.get_by_id(id));
+        stored.is_some_and(|(slot, stored)| self.ledger.may_owe(now, slot, stored))
     }
 
     /// Combines what a round has `read` with what the engine knows better. The firing may have ended
@@ -286,8 +298,7 @@ impl Engine {
     /// Makes the firing's outcome final: counts it, and logs and queues a lost page.
     fn close_firing(&mut self, now: Timestamp, key: FiringKey) {
         let Some(OpenFiring { span, facts }) = self.open(key) else { return };
-        let mut facts = FiringFacts::clone(&facts);
-        facts.pagers.iter_mut().for_each(|page| page.set_late(false));
+        let mut facts = facts.without_late_delivery();
         if facts.phase != FiringPhase::Read {
             facts.phase = FiringPhase::Read;
             let lasted = span.ended_at.unwrap_or(now).since(span.began_at);

@@ -62,7 +62,7 @@ pub struct FactChanges {
     /// New facts, each with the firings that have them. The engine ignores their `backup` field,
     /// because its own value may be newer.
     pub(crate) changed: Vec<(FiringFacts, Vec<FiringKey>)>,
-    /// The ended firings for which no request can still arrive.
+    /// The ended firings for which no request can still arrive, apart from that of a late page.
     pub(crate) closed: Vec<FiringKey>,
 }
 

@@ -12,8 +12,8 @@ use crate::model::{Alert, AlertId, Change, LabelSet, Timestamp};
 /// Snapshots store it, so its fields are part of the journal format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct EndedFiring {
-    starts_at: Timestamp,
-    pub(super) ended_at: Timestamp,
+    pub(in crate::engine::forwarding) starts_at: Timestamp,
+    pub(in crate::engine::forwarding) ended_at: Timestamp,
     /// The latest `endsAt` that an Alertmanager may have been sent.
     pub(in crate::engine::forwarding) valid_until: Timestamp,
     /// Packed. These two are set while the firing may be delivered late, and its resolve has other
@@ -85,7 +85,7 @@ impl Ended {
     }
 
     /// For an alert that has ended: returns true if its sender has resolved it, or moved an event's end forward.
-    pub(super) fn is_by_sender(&self, stored: &StoredAlert) -> bool {
+    pub(in crate::engine::forwarding) fn is_by_sender(&self, stored: &StoredAlert) -> bool {
         stored.phase == Change::Resolved || (stored.is_event() && self.all.contains_key(&stored.id))
     }
 

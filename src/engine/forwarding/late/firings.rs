@@ -10,6 +10,8 @@
 use std::time::Duration;
 
 use super::ended::EndedFiring;
+use super::ends::EarlierResolve;
+use super::ends::End;
 use super::inhibitions::Inhibitions;
 use super::state::{Exposure, Hold, LateStep, Unseen};
 use crate::engine::forwarding::ledger::Ledger;
@@ -36,6 +38,7 @@ impl Ledger {
         for state in &mut self.destinations {
             let was_kept = state.kept.remove(&slot).is_some();
             let earlier = state.unseen.remove(&slot);
+            state.delivered_directly.remove(&slot);
             let late = earlier.filter(|_| !on_time.contains(&state.destination.set));
             if late.is_some() || was_kept {
                 state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
@@ -94,6 +97,8 @@ impl Ledger {
     pub(in crate::engine) fn lose_changes(&mut self, now: Timestamp, at: &Destination) -> bool {
         let Some(index) = self.index_of(at) else { return false };
         let state = &mut self.destinations[index];
+        state.delivered_directly.clear();
+        state.earlier_resolves.values_mut().for_each(EarlierResolve::lose);
         let mut has_lost_firing = state.lose_kept();
         for unseen in state.unseen.values_mut() {
             has_lost_firing |= unseen.exposure != Exposure::Unsent;
@@ -118,7 +123,7 @@ impl Ledger {
         alerts: &Alerts,
     ) -> Option<LateStep> {
         let began_at = self.destinations[index].outage_since.take()?;
-        self.destinations[index].ends.retain(|_, it| it.hold().is_some());
+        self.destinations[index].ends.retain(|_, it| matches!(it, End::Muted { .. }));
 
         let state = &self.destinations[index];
         let running = state.unseen.iter().filter(|(_, it)| it.exposure.until() > Some(began_at));
@@ -166,6 +171,7 @@ impl Ledger {
             match (outcome.is_delivered(), was_resolve, unseen.exposure) {
                 (_, true, _) if stored.phase == Change::Firing => {}
                 (true, true, Exposure::OnTime { .. }) => finished.push(*id),
+                (true, true, Exposure::Delayed { until }) if until <= now => finished.push(*id),
                 (false, false, Exposure::Owed(hold)) if is_listed => {
                     let until = state.flushed_by(now, hold.length());
                     exposed.push((*id, Exposure::Holding { until, hold }));
@@ -269,6 +275,12 @@ impl Ledger {
     /// Returns true if the alert's firing is unseen at any destination.
     pub(in crate::engine::forwarding) fn is_unseen(&self, slot: AlertSlot) -> bool {
         self.destinations.iter().any(|state| state.unseen.contains_key(&slot))
+    }
+
+    /// Returns true if an entry has yet to get the alert's firing, and all its Alertmanagers are failing.
+    pub(in crate::engine) fn awaits_alertmanager(&self, slot: AlertSlot) -> bool {
+        let mut waiting = self.destinations.iter().filter(|state| state.unseen.contains_key(&slot));
+        waiting.any(|state| self.of_entry(state.destination.set).all(|it| it.is_failing))
     }
 
     /// Applies a step, as it is decided or replayed. Returns false if it is empty.

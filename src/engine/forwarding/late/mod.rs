@@ -6,19 +6,27 @@
 //!
 //! | Question | Module |
 //! |---|---|
-//! | Which states are there? | `state` |
+//! | Which states are there? | `state`, `ends` |
 //! | Which firings are followed? | `tracking` |
+//! | Which resolve stands for a firing that tocsin has missed? | `missed`, `only_paths` |
+//! | What has Prometheus delivered itself? | `direct` |
 //! | What do pushes, responses and restarts do to a firing? | `firings` |
 //! | Is a firing that has ended still worth a page? | `review`, `inhibitions` |
 //! | What is sent for it, and when? | `sending` |
 //! | When is a resolve repeated, resent or invented? | `resolves` |
+//! | What if the alert fires again before that? | `earlier` |
 //! | What if a restart would go unnoticed? | `blind` |
 //! | What is left of a firing after its resolve? | `ended` |
 
 mod blind;
+mod direct;
+mod earlier;
 pub(crate) mod ended;
+pub(super) mod ends;
 mod firings;
 mod inhibitions;
+mod missed;
+pub(crate) mod only_paths;
 pub(super) mod resolves;
 mod review;
 pub(super) mod sending;

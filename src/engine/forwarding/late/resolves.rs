@@ -1,8 +1,9 @@
-//! Owes each Alertmanager the end of a firing, until a process has had that end for a flush.
+//! Owes each Alertmanager the end of a firing, until a process has flushed that end and saved its log.
 //!
 //! Suppose that Alertmanager accepts a resolve, and restarts before the group's next flush. Its log
 //! still lists the alert as firing. The incident stays open, and the next firing passes for a repeat,
-//! which pages no one. The same happens if it loses an alert that would have timed out there.
+//! which pages no one. The same happens if it loses an alert that would have timed out there, or if it is
+//! killed before it has saved that log.
 //!
 //! So an incident is *open* at each replica from the firing on, for up to a day after its end. While
 //! the replica has *lost* the alert, it is due a resolve. A timeout gets one only once the alert has
@@ -10,23 +11,27 @@
 //!
 //! | From | When | To |
 //! |---|---|---|
-//! | | A review finds that it has the end | `OnTime` |
-//! | `OnTime` | A repeat is sent | `Delayed` |
-//! | any | A late inhibitor mutes it, so that Alertmanager drops it | `Holding` |
-//! | `Holding` | `until` passes | Lost |
-//! | `OnTime`, `Delayed` | The same process responds after `until` | Closed |
+//! | | A review finds that it has the end | `Flushing` |
+//! | `Flushing` | A late inhibitor mutes it, so that Alertmanager drops it | `Muted` |
+//! | `Muted` | `until` passes | Lost |
+//! | `Flushing` | The same process responds 15m after `until` | Closed |
 //!
 //! These are not stored, so a restart of tocsin restarts their holds.
 //!
 //! A resolve is *repeated* once a minute unless its sender does that, because a frozen Alertmanager
 //! may apply an old firing last. The forwarder sends a repeat only if that firing is listed. A needless
 //! one would keep the group alive, and so delay the next page until `group_interval`.
+//!
+//! A reload drops a resolve that Alertmanager has collected and not yet flushed, and nothing shows a
+//! reload. A rule engine's resends repair that. An event's resolve is *renewed* instead: it is sent once
+//! more after the flush was due, unless a newer firing is listed.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::ends::{End, Flush, Renewal};
 use super::inhibitions::Muting;
-use super::state::{Exposure, Hold, LateStep};
+use super::state::LateStep;
 use crate::engine::backup::need::timeouts::Timeouts;
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::progress::Progress;
@@ -46,7 +51,23 @@ const MIN_HOLD: Duration = Duration::from_secs(90);
 /// How far an Alertmanager's clock may be behind. It takes a resolve that ends in its future for a
 /// firing, and keeps the later end. No sender repeats an event's resolve, so that one is dated back, and
 /// so is a repeat.
-const MAX_CLOCK_LAG: Duration = Duration::from_mins(1);
+pub(super) const MAX_CLOCK_LAG: Duration = Duration::from_mins(1);
+/// Alertmanager's default `--data.maintenance-interval`, which its status does not show.
+const SAVE_INTERVAL: Duration = Duration::from_mins(15);
+
+impl Flush {
+    /// An end is first found at the process, whose groups are all flushed `by` that time.
+    fn new(now: Timestamp, by: Timestamp, stored: &StoredAlert, ends_forwarded: bool) -> Self {
+        // Only by then is it known that a rule engine does not repeat it.
+        let wait = if stored.is_event() { Duration::ZERO } else { RESEND_TIME };
+        let renewal = if stored.is_event() && ends_forwarded {
+            Renewal::AfterFlush
+        } else {
+            Renewal::NotNeeded
+        };
+        Self { by, until: by.max(now + wait + MIN_HOLD), was_repeated: false, renewal }
+    }
+}
 
 impl Ledger {
     /// Marks the resolves that are due again, and closes the incidents that need no more.
@@ -63,14 +84,17 @@ impl Ledger {
             alerts.slots().filter(|(slot, stored)| self.is_owed_end(now, state, *slot, stored));
         let ended = Vec::from_iter(ended);
         let stale = state.stale_inhibitors(now, routing, &ended);
+        let running_at = if state.works() { to.running_at.min(now) } else { Timestamp::ZERO };
         let ended = Vec::from_iter(ended.into_iter().map(|(slot, stored)| {
-            let may_linger = !state.ends.contains_key(&slot) && may_linger(routing, stored);
+            let end = state.ends.get(&slot);
+            let may_linger = end.is_none() && to.may_list && may_linger(routing, stored);
             let mutes = [Some(muting), (stored.phase == Change::Firing).then_some(&stale)];
-            let mutes = mutes.into_iter().filter_map(|it| it?.until(routing, &stored.alert.labels));
+            let mutes =
+                mutes.into_iter().filter(|_| !end.is_some_and(|it| it.is_flushed_by(running_at)));
+            let mutes = mutes.filter_map(|it| it?.until(routing, &stored.alert.labels));
             (slot, stored, mutes.max(), may_linger)
         }));
-        let until = state.flushed_by(now, routing.longest_hold());
-        let running_at = if state.works() { to.running_at.min(now) } else { Timestamp::ZERO };
+        let flushed_by = state.flushed_by(now, routing.longest_hold());
         let is_repeat_due = !to.is_away && now >= state.repeated_at + REPEAT_INTERVAL;
 
         let (state, mut lost, mut closed) = (&mut self.destinations[index], Vec::new(), Vec::new());
@@ -78,40 +102,46 @@ impl Ledger {
             state.repeated_at = now;
         }
         for (slot, stored, muted_until, may_linger) in ended {
-            let (progress, exposure) = (state.progress(slot), state.ends.get(&slot).copied());
-            match (muted_until, exposure) {
+            let (progress, is_by_sender) = (state.progress(slot), self.ended.is_by_sender(stored));
+            if matches!(state.ends.get(&slot), Some(End::Flushing(it)) if it.by <= running_at) {
+                state.flushed_ends.insert(slot);
+            }
+
+            let mut is_due = false;
+            match (muted_until, state.ends.get_mut(&slot)) {
                 _ if stored.origin == Origin::Switch => closed.push(stored.id),
-                (Some(until), _) => {
-                    state.ends.insert(slot, Exposure::Holding { until, hold: Hold::Inhibitor });
-                }
-                (_, Some(Exposure::Holding { until, .. })) => {
-                    lost.extend((until <= now).then_some(stored.id))
+                (Some(until), _) => drop(state.ends.insert(slot, End::Muted { until })),
+                (_, Some(End::Muted { until })) => {
+                    lost.extend((*until <= now).then_some(stored.id))
                 }
                 _ if progress.is_lost() => {
-                    if self.ended.is_by_sender(stored) || may_resolve(now, to, stored, timeouts) {
-                        state.progress_mut(slot).set_resolve_due(true);
-                    }
+                    is_due = is_by_sender || may_resolve(now, to, stored, timeouts)
                 }
                 (_, None) => {
-                    // Only by then is it known that a rule engine does not repeat it.
-                    let wait = if stored.is_event() { Duration::ZERO } else { RESEND_TIME };
-                    let until = until.max(now + wait + MIN_HOLD);
-                    state.ends.insert(slot, Exposure::OnTime { until });
-                    if may_linger {
-                        state.progress_mut(slot).set_resolve_due(true);
-                    }
+                    let ends_forwarded = is_by_sender && progress.has_accepted_firing();
+                    state.ends.insert(
+                        slot,
+                        End::Flushing(Flush::new(now, flushed_by, stored, ends_forwarded)),
+                    );
+                    is_due = may_linger;
                 }
                 _ if progress.is_resolve_due() => {}
-                (_, Some(exposure)) if exposure.until() <= Some(running_at) => {
-                    closed.extend((!to.lacks_status).then_some(stored.id))
-                }
-                _ if is_repeat_due
-                    && needs_repeat(now, stored)
-                    && self.ended.get(stored.id).is_some() =>
-                {
-                    state.progress_mut(slot).set_resolve_due(true);
-                }
-                _ => {}
+                (_, Some(End::Flushing(flush))) => match flush.renewal {
+                    Renewal::AfterFlush if flush.by <= running_at => {
+                        (flush.renewal, is_due) = (Renewal::Due, true)
+                    }
+                    _ if flush.until + SAVE_INTERVAL <= running_at => {
+                        closed.extend((!to.lacks_status).then_some(stored.id));
+                    }
+                    _ => {
+                        let is_followed =
+                            running_at < flush.until && self.ended.get(stored.id).is_some();
+                        is_due = is_repeat_due && is_followed && needs_repeat(now, stored);
+                    }
+                },
+            }
+            if is_due {
+                state.progress_mut(slot).set_resolve_due(true);
             }
         }
 
@@ -162,22 +192,21 @@ impl Ledger {
                 ChangeOutcome::Delivered | ChangeOutcome::Superseded if progress.is_lost() => {
                     regained.push(*id)
                 }
-                ChangeOutcome::Delivered if progress.is_resolve_due() => repeated.push(slot),
                 ChangeOutcome::Delivered
                 | ChangeOutcome::Superseded
-                | ChangeOutcome::Suppressed(Suppression::NothingNew) => {}
+                | ChangeOutcome::Suppressed(Suppression::NothingNew) => {
+                    let is_sent = *outcome == ChangeOutcome::Delivered;
+                    repeated.extend(progress.is_resolve_due().then_some((slot, is_sent)));
+                }
                 // It is rejected or dropped.
                 _ => closed.extend(was_resolve.then_some(*id)),
             }
         }
 
-        for slot in repeated {
+        if !repeated.is_empty() {
             let until = now + self.routing(destination.set).longest_hold().max(MIN_HOLD);
-            if let Some(exposure @ Exposure::OnTime { .. }) =
-                self.destinations[index].ends.get_mut(&slot)
-            {
-                *exposure =
-                    Exposure::Delayed { until: exposure.until().map_or(until, |it| it.max(until)) };
+            for (slot, is_sent) in repeated {
+                self.destinations[index].on_repeat(slot, is_sent.then_some(until));
             }
         }
         let at = || self.destinations[index].destination.clone();
@@ -198,7 +227,7 @@ impl Ledger {
             update(state.progress_mut(slot));
             // One that is muted needs its resolve again in any case.
             if !(state.progress(slot).has_end()
-                && matches!(state.ends.get(&slot), Some(Exposure::Holding { .. })))
+                && matches!(state.ends.get(&slot), Some(End::Muted { .. })))
             {
                 state.ends.remove(&slot);
             }
@@ -323,6 +352,16 @@ impl DestinationState {
         muting
     }
 
+    /// A repeat or a renewal has its outcome. If it was sent, its flush is due by `until`.
+    fn on_repeat(&mut self, slot: AlertSlot, until: Option<Timestamp>) {
+        let Some(End::Flushing(flush)) = self.ends.get_mut(&slot) else { return };
+        if flush.renewal == Renewal::Due {
+            flush.renewal = Renewal::NotNeeded;
+        } else if let Some(until) = until.filter(|_| !flush.was_repeated) {
+            (flush.until, flush.was_repeated) = (flush.until.max(until), true);
+        }
+    }
+
     /// It has restarted. Returns true if it had an alert whose incident may be open.
     pub(super) fn lose_ends(&mut self) -> bool {
         self.ends.clear();
@@ -349,7 +388,10 @@ impl DestinationState {
         let progress = self.progress(slot);
         match stored.phase {
             Change::Resolved if progress.has_something_to_send() => Resolve::Pushed,
-            _ if !progress.is_lost() => Resolve::Repeated,
+            _ if !progress.is_lost() => match self.ends.get(&slot) {
+                Some(End::Flushing(Flush { renewal: Renewal::Due, .. })) => Resolve::Renewed,
+                _ => Resolve::Repeated,
+            },
             Change::Resolved => Resolve::Resent,
             Change::Firing => Resolve::Invented,
         }

@@ -46,7 +46,8 @@ impl Engine {
     /// Reviews what an Alertmanager is owed.
     pub(in crate::engine::forwarding) fn review_late(&mut self, now: Timestamp, to: &Contact) {
         let Some(index) = self.ledger.index_of(&to.destination) else { return };
-        self.ledger.destinations[index].dispatches_at = to.dispatches_at;
+        self.ledger.destinations[index].set_dispatches_at(now, to.dispatches_at);
+        self.ledger.review_earlier_resolves(now, index, &self.alerts);
         // Until it accepts a request and serves its status, its configuration may be unknown.
         let is_known =
             !to.is_away && !to.is_unidentified && !self.ledger.destinations[index].is_failing;
@@ -58,6 +59,9 @@ impl Engine {
         if is_known {
             let restarted = self.ledger.restart_holds(now, index, &self.alerts);
             self.record_late(now, Vec::from_iter(restarted));
+            let direct = self.ledger.review_direct(index, now, &self.alerts);
+            self.ledger.destinations[index].delivered_directly.clear();
+            self.record_late(now, direct.into());
             let seen = self.ledger.finish_seen(index, to.running_at.min(now), &self.alerts);
             self.record_late(now, vec![seen]);
         }
@@ -71,6 +75,16 @@ impl Engine {
         let timeouts = &self.delivery.timeouts;
         let steps = self.ledger.review_ends(now, index, to, &muting, (&self.alerts, timeouts));
         self.record_late(now, steps);
+    }
+}
+
+impl DestinationState {
+    /// If the start delay turns out longer, the holds begin again, as they do after an outage.
+    fn set_dispatches_at(&mut self, now: Timestamp, at: Timestamp) {
+        if (now..at).contains(&self.dispatches_at) {
+            self.outage_since.get_or_insert(now);
+        }
+        self.dispatches_at = at;
     }
 }
 
@@ -168,7 +182,7 @@ impl Ledger {
     }
 
     /// Until when the inhibitors that have ended mute their targets.
-    fn muting(&self, now: Timestamp, index: usize, alerts: &Alerts) -> Muting {
+    pub(super) fn muting(&self, now: Timestamp, index: usize, alerts: &Alerts) -> Muting {
         let own = &self.destinations[index];
         let (routing, mut muting) = (self.routing(own.destination.set), Muting::default());
         for state in self.of_entry(own.destination.set) {

@@ -29,6 +29,8 @@ pub(in crate::engine::forwarding) enum Late {
     Waits,
     /// It is sent as firing, until this time.
     Due(Timestamp),
+    /// The resolve of its previous firing goes first.
+    EarlierResolve,
 }
 
 impl Ledger {
@@ -99,8 +101,12 @@ impl Ledger {
         let end = self.end_of(now, slot, stored)?;
         let entry = self.of_entry(self.destinations[index].destination.set);
         let mut working = entry.filter(|it| it.works());
-        let is_on_time = working.any(|it| it.exposure(slot).is_some_and(Exposure::is_on_time));
-        (!is_on_time).then_some((unseen, end))
+        let is_seen = working.any(|state| match state.exposure(slot) {
+            // Its resolve's status shows a restart. A late copy would undo a direct sender's resolve.
+            Some(Exposure::Delayed { until }) => until <= end && !state.is_blind,
+            exposure => exposure.is_some_and(Exposure::is_on_time),
+        });
+        (!is_seen).then_some((unseen, end))
     }
 
     /// Returns true if the firing could not have paged a new group. Without Alertmanager's routes, that
@@ -131,6 +137,10 @@ impl Ledger {
         slot: AlertSlot,
         stored: &StoredAlert,
     ) -> Option<Late> {
+        if let Some(earlier) = self.earlier_resolve(now, index, to, slot) {
+            return Some(earlier);
+        }
+
         let state = &self.destinations[index];
         let (Unseen { fired_at, exposure }, end) = self.ended_late(now, index, slot, stored)?;
         let Some(hold) = exposure.hold() else {
@@ -231,7 +241,9 @@ impl Ledger {
         let mutes =
             state.overstaying(now, alerts).any(|it| routing.is_inhibitor(&it.0.alert.labels));
         let unseen = state.unseen.iter().filter(|(_, it)| !it.exposure.is_on_time());
-        unseen.filter_map(next).chain(mutes.then_some(REVIEW_INTERVAL)).min()
+        let earlier =
+            state.earlier_resolves.values().any(|it| it.is_active()).then_some(CHECK_INTERVAL);
+        unseen.filter_map(next).chain(mutes.then_some(REVIEW_INTERVAL)).chain(earlier).min()
     }
 }
 

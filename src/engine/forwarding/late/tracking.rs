@@ -39,15 +39,11 @@ impl Engine {
         self.ledger.apply_late(now, &step, &self.alerts).then(|| record::late(now, &step))
     }
 
-    /// When a pushed firing should have reached the Alertmanagers. `None` if it is never late: a backup
-    /// pages for what ends in an outage, and a direct alert does not depend on tocsin. A late Watchdog
-    /// would hide its sender's death.
+    /// When a pushed firing should have reached the Alertmanagers. `None` if it is never late, because
+    /// a late Watchdog would hide its sender's death.
     pub(in crate::engine) fn due_since(&self, stored: &StoredAlert) -> Option<Timestamp> {
         self.ledger.tracks_since?;
-        let mut all = self.ledger.destinations().iter();
         let is_tracked = matches!(stored.origin, Origin::RuleEngine | Origin::Event { .. })
-            && self.delivery.needs.is_none()
-            && !all.any(|it| self.delivery.direct.carries(stored, &it.destination))
             && !self.limits.switches.iter().any(|name| name == stored.alert.name());
 
         let alert = &stored.alert;
@@ -57,7 +53,7 @@ impl Engine {
     }
 
     /// Returns true if the alert began while tocsin was down, and no other path has delivered it.
-    pub(in crate::engine) fn began_in_downtime(&self, stored: &StoredAlert) -> bool {
+    pub(super) fn began_in_downtime(&self, stored: &StoredAlert) -> bool {
         let (grace, alert) = (self.delivery.grace, &stored.alert);
         let (stopped_at, started_at) = (grace.previous_run.1, grace.started_at);
         let is_stored_result = stored.is_event() && alert.updated_at < started_at + DOWNTIME_MARGIN;

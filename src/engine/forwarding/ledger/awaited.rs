@@ -3,16 +3,17 @@
 use std::collections::HashMap;
 
 use super::Ledger;
-use super::gate::{AwaitedGroup, FLUSH_MARGIN};
+use super::gate::{AwaitedGroup, FLUSH_MARGIN, Gate};
 use super::passage::Passage;
 use super::recipient::Recipient;
+use super::state::DestinationState;
 use crate::engine::backup::need::timeouts::Timeouts;
 use crate::engine::forwarding::late::state::Exposure;
 use crate::engine::forwarding::routing::GroupKey;
-use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
+use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{ChangeOutcome, Contact, Destination, GateReason, Timestamp};
+use crate::model::{Contact, Destination, GateReason, Timestamp};
 
 impl Ledger {
     /// The gate for a request with these alerts, sorted by slot. Without any, the order of the backlog
@@ -77,21 +78,29 @@ impl Ledger {
         &mut self,
         now: Timestamp,
         destination: &Destination,
-        (started_at, own_startup): (Timestamp, Timestamp),
-        alerts: &Alerts,
+        started_at: Timestamp,
     ) {
         let Some(index) = self.index_of(destination) else { return };
         let state = &mut self.destinations[index];
-
-        // The first contact finds no restart, so whatever was pushed while it ran is fresh.
-        let is_first_contact = state.refilled_at <= Timestamp::ZERO
-            && state.balance.count(ChangeOutcome::Delivered) == 0;
-        let stale =
-            alerts.iter().filter(|it| !is_first_contact || it.alert.updated_at < started_at);
-        let last_push = stale.map(|stored| stored.newest).max().unwrap_or_default();
-
         // The Alertmanager's clock may be ahead.
-        state.gate.on_new_process(started_at.min(now), last_push, own_startup);
+        state.gate.on_new_process(started_at.min(now), state.failed_at);
+    }
+
+    /// Returns true if the resolve is no news, and could close another sender's incident.
+    pub(super) fn is_stale(
+        &self,
+        state: &DestinationState,
+        gate: &Gate,
+        slot: AlertSlot,
+        resolve: &StoredAlert,
+    ) -> bool {
+        let ends_firing = || {
+            let ended = self.ended.get(resolve.id).filter(|_| state.progress(slot).is_open());
+            ended.is_some_and(|it| it.ended_at > gate.stale_until)
+        };
+        let is_news = resolve.alert.updated_at > gate.stale_until
+            && (resolve.origin == Origin::RuleEngine || ends_firing());
+        !is_news && !self.routing(state.destination.set).is_always_alone(&resolve.alert.labels)
     }
 
     /// Ends the holds that have nothing left to wait for. An alert that its rule engine resends is awaited
@@ -104,7 +113,8 @@ impl Ledger {
         (grace, timeouts): (RestartGrace, &Timeouts),
         alerts: &Alerts,
     ) {
-        if self.destinations[index].gate.reasons(now).next().is_none() {
+        let gate = &self.destinations[index].gate;
+        if gate.reasons(now).next().is_none() && !gate.awaits_other_senders(now) {
             return self.destinations[index].gate.open(now, false, false);
         }
 
@@ -114,7 +124,7 @@ impl Ledger {
             let stored = alerts.at(slot).filter(|_| state.progress(slot).is_awaited());
             stored.is_some_and(|stored| {
                 let is_restored = grace.is_restored(&stored.alert, now + FLUSH_MARGIN)
-                    && grace.is_firing(stored, now);
+                    && grace.is_firing(&(stored, Audience::Alertmanagers), now);
                 let may_be_resent = (is_restored && !stored.is_event()) || to.awaits_push(stored);
                 (may_be_resent && !timeouts.is_confirmed(stored.id))
                     || stored.fires(Audience::Alertmanagers, now)
@@ -134,8 +144,8 @@ impl Ledger {
             gate.groups = self.awaited_groups(index, alerts);
         }
         gate.update_groups(now, is_awaited);
-        let has_stale =
-            gate.has(GateReason::OtherSenders, now) && resolves().any(|(_, it)| gate.is_stale(it));
+        let has_stale = gate.awaits_other_senders(now)
+            && resolves().any(|(slot, it)| self.is_stale(state, &gate, slot, it));
         gate.open(now, has_awaited, has_stale);
         self.destinations[index].gate = gate;
     }

@@ -116,7 +116,7 @@ impl Ledger {
         let (mut due, mut held) = (Vec::new(), None);
         for (slot, stored) in alerts.slots() {
             if let Some(late) = self.late(now, index, to.contact, slot, stored) {
-                if let Late::Due(_) = late {
+                if let Late::Due(_) | Late::EarlierResolve = late {
                     due.push(((Urgency::Firing, Place::Late(stored.changed)), stored.id));
                 }
                 continue;
@@ -178,10 +178,17 @@ impl Ledger {
         for slot in ids.iter().filter_map(|id| alerts.slot_of_id(*id)) {
             let Some(stored) = alerts.at(slot) else { continue };
             let late = self.late(now, index, to, slot, stored);
-            has_late |= late.is_some();
+            // If an event's earlier end is not accepted in time, a review makes its resolve due.
+            let is_shortened = stored.phase == Change::Firing
+                && self.ended.is_by_sender(stored)
+                && self.destinations[index].progress(slot).is_lost();
+            has_late |= late.is_some() || is_shortened;
             match late {
                 Some(Late::Due(until)) => {
                     ended.extend(self.late_state(now, index, (slot, stored), until))
+                }
+                Some(Late::EarlierResolve) => {
+                    ended.extend(self.earlier_state(now, index, (slot, stored)))
                 }
                 None if self.is_due(index, works_since, slot, stored, now) => {
                     due.push((slot, stored))
@@ -193,6 +200,7 @@ impl Ledger {
         due.sort_unstable_by_key(|(slot, it)| (state.sends_resolve(*slot, it), it.changed, *slot));
         due.dedup_by_key(|(slot, _)| *slot);
         let held = self.hold_resolves(now, index, to, &mut due, alerts);
+        let held = Held::both(held, self.await_status(now, state, to, &mut due));
 
         let resolves =
             due.split_off(due.partition_point(|(slot, it)| !state.sends_resolve(*slot, it)));
@@ -215,8 +223,8 @@ impl Ledger {
         }
         states.extend(ended);
         let routing = self.routing(state.destination.set);
-        has_late |=
-            resolves.iter().any(|(slot, it)| state.is_pending(*slot) && may_linger(routing, it));
+        has_late |= to.may_list
+            && resolves.iter().any(|(slot, it)| state.is_pending(*slot) && may_linger(routing, it));
         states.extend(resolves.into_iter().map(|(slot, stored)| Accepted {
             change: state.is_pending(slot).then_some(stored.phase),
             ..self.resolve_state(stored, state.resolve_kind(slot, stored), to.is_tocsin)

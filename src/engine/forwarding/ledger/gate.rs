@@ -6,10 +6,11 @@
 //! | [`GateReason`] | Holds | Until | At most |
 //! |---|---|---|---|
 //! | `Restart` | The resolves that share a group with an alert that it has lost | It has accepted or rejected those | 15m |
-//! | `OtherSenders` | Events' resolves from before the restart, and restored ones unless tocsin is the only path | Those senders have resent | 2m30s |
+//! | `OtherSenders` | The resolves that are no news, unless their alerts are always alone in their groups | Those senders have resent | 2m30s |
 //! | `Return` | Like `Restart`, for the alerts that it has missed | Likewise | 25s after the return |
 //! | `UnknownProcess` | All resolves | Its status is read | 25s: see `src/forward/identity.rs` |
 //! | `Backlog` | Resolves that are later than a pending firing | That one is sent | 25s after the resolve |
+//! | `NextStatus` | Resolves that were pushed since the last status | The next one is due: see `status_wait` | 10s |
 //! | `LateFiring` | The resolve of a late firing | It has had the firing for a flush: see `late` | |
 //!
 //! Without Alertmanager's routes, all alerts may share a group. Once a peer has accepted a resolve, a
@@ -18,16 +19,17 @@
 //! While an Alertmanager does not respond, it may still apply requests. So an inhibitor's resolve then waits
 //! only 25s: a muted page is worse than a false resolve.
 //!
-//! Without tocsin, an event's earlier resolve would never have reached a restarted Alertmanager, so it
-//! waits for the senders that bypass tocsin. A later one does not: holding it would hide the job's
-//! next failure, or prolong an inhibition.
+//! Without tocsin, a stored resolve would never have reached a restarted Alertmanager, so it waits for the
+//! senders that bypass tocsin. So does a healthy job's success, which tocsin dates back. A resolve is *news*
+//! if it was pushed after the restart, and ends a forwarded firing or comes from a rule engine. Holding
+//! that would hide the alert's next firing, or prolong an inhibition.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use crate::engine::forwarding::routing::GroupKey;
-use crate::engine::store::alerts::{AlertSlot, StoredAlert};
-use crate::model::{GateReason, RESEND_TIME, Sequence, Timestamp};
+use crate::engine::store::alerts::AlertSlot;
+use crate::model::{GateReason, RESEND_TIME, Timestamp};
 
 const MAX_HOLD_AFTER_RESTART: Duration = Duration::from_mins(15);
 /// A firing alert that keeps failing must not delay resolves for longer.
@@ -46,10 +48,10 @@ pub(super) const GROUPING_DELAY: Duration = Duration::from_millis(300);
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine::forwarding) struct Gate {
     limits: BTreeMap<GateReason, Timestamp>,
-    /// The last push before the restart was found.
-    last_stale_push: Sequence,
-    /// tocsin's startup.
-    restored_before: Timestamp,
+    /// No push up to this time is news.
+    pub(super) stale_until: Timestamp,
+    /// By this time, the other senders have resent their alerts. `limits` has it only while a resolve waits.
+    resent_by: Timestamp,
     /// The groups of the awaited alerts. `None` until a resolve or a late firing is due, and without the routes.
     pub(super) groups: Option<HashMap<GroupKey, AwaitedGroup>>,
 }
@@ -76,15 +78,15 @@ impl Gate {
         self.shut(GateReason::Return, now + MAX_HOLD);
     }
 
-    /// Other senders can reach a new process `since` then. The pushes up to `last_push` preceded it.
-    pub(super) fn on_new_process(
-        &mut self,
-        since: Timestamp,
-        last_push: Sequence,
-        startup: Timestamp,
-    ) {
-        (self.last_stale_push, self.restored_before) = (last_push, startup);
-        self.shut(GateReason::OtherSenders, since + RESEND_TIME);
+    /// Other senders can reach a new process `since` then. A direct push would have `failed_at` that time.
+    pub(super) fn on_new_process(&mut self, since: Timestamp, failed_at: Timestamp) {
+        self.stale_until = (since - Duration::from_nanos(1)).max(failed_at);
+        self.resent_by = self.resent_by.max(since + RESEND_TIME);
+        self.shut(GateReason::OtherSenders, self.resent_by);
+    }
+
+    pub(super) fn awaits_other_senders(&self, now: Timestamp) -> bool {
+        now < self.resent_by
     }
 
     /// Ends the holds that have nothing left to wait for.
@@ -98,6 +100,9 @@ impl Gate {
             }
             now < *until
         });
+        if has_stale {
+            self.limits.insert(GateReason::OtherSenders, self.resent_by);
+        }
         if self.awaits(now).is_none() {
             self.groups = None;
         }
@@ -134,13 +139,9 @@ impl Gate {
         [GateReason::Restart, GateReason::Return].into_iter().find(|it| self.has(*it, now))
     }
 
-    pub(super) fn is_stale(&self, resolve: &StoredAlert) -> bool {
-        let is_restored = resolve.alert.updated_at < self.restored_before && !resolve.is_only_path;
-        (resolve.is_event() || is_restored) && resolve.newest <= self.last_stale_push
-    }
-
     pub(super) fn set_clock_back(&mut self, by: Duration) {
-        (self.restored_before, self.groups) = (self.restored_before - by, None);
+        (self.stale_until, self.resent_by) = (self.stale_until - by, self.resent_by - by);
+        self.groups = None;
         self.limits.values_mut().for_each(|until| *until = *until - by);
     }
 }

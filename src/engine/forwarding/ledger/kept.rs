@@ -9,10 +9,10 @@
 //! | `Unsent` | The Alertmanager accepts it | `Until` its timeout there |
 //! | `Until` | It is pushed again | `Until` the later timeout |
 //! | `Until` | The Alertmanager restarts | `Unsent` |
-//! | `Until` | The Alertmanager is failing just before that time, and the page is not confirmed | `Unsent` |
+//! | `Until` | The Alertmanager is failing just before that time | `Unsent` |
 //! | `Until` | It accepts a request after that time | Done, for the entry |
 //! | any | Its sender resolves it, or gives it an `endsAt` | Like any other firing |
-//! | any | It is rejected, dropped or evicted, or the backup's review finds it muted until its timeout | Given up |
+//! | any | It is rejected, dropped or evicted | Given up |
 //! | any | Its last push is older than `StoreLimits::end_expiry`, which is a day by default | Given up |
 //!
 //! Whenever a kept event is `Unsent` for every Alertmanager of the entry, it is *renewed*: its firing
@@ -214,19 +214,19 @@ impl Ledger {
     }
 
     /// The kept events that time out at an Alertmanager before a retry could find it running.
-    pub(in crate::engine) fn timing_out<'a>(
+    pub(in crate::engine) fn timing_out(
         &self,
         now: Timestamp,
         destination: &Destination,
-        alerts: &'a Alerts,
-    ) -> Vec<(AlertSlot, &'a StoredAlert)> {
+        alerts: &Alerts,
+    ) -> Vec<AlertSlot> {
         let Some(index) = self.index_of(destination) else { return Vec::new() };
         let mut found = Vec::new();
         for (&slot, kept) in &self.destinations[index].kept {
             if let (Some(stored), Kept::Until(timeout)) = (alerts.at(slot), *kept)
                 && timeout <= now + (stored.validity() / 10).min(LONGEST_RETRY)
             {
-                found.push((slot, stored));
+                found.push(slot);
             }
         }
         found

@@ -42,6 +42,7 @@ mod refill;
 mod rejected;
 pub(crate) mod removed;
 pub(crate) mod state;
+mod status_wait;
 pub(crate) mod unnoticed;
 
 use std::collections::VecDeque;
@@ -54,6 +55,7 @@ use self::removed::Removed;
 use self::state::{DestinationState, Kept, MAX_QUEUE_TIME};
 use self::unnoticed::Unnoticed;
 use super::late::ended::Ended;
+use super::late::only_paths::OnlyPaths;
 use super::late::state::{Exposure, Unseen};
 use super::routing::Routing;
 use crate::engine::store::alerts::{AlertSlot, Alerts, PutResult, StoredAlert};
@@ -93,6 +95,7 @@ pub struct Ledger {
     pub(in crate::engine) ended: Ended,
     /// Since when firings are tracked for late delivery.
     pub(in crate::engine) tracks_since: Option<Timestamp>,
+    pub(in crate::engine) only_paths: OnlyPaths,
     /// Oldest first.
     pub(in crate::engine) removed: Vec<Removed>,
     /// From the last poll. Not durable.
@@ -280,6 +283,7 @@ impl Ledger {
         due_since: Option<Timestamp>,
         alerts: &Alerts,
     ) {
+        self.note_earlier_resolve(slot, stored);
         self.track_firing(slot, due_since);
         self.close_firing(stored.alert.updated_at, alerts, slot, ChangeOutcome::Superseded);
         self.close_resolve(slot, ChangeOutcome::Superseded);
@@ -498,6 +502,7 @@ impl Ledger {
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
         self.lost_events.values_mut().for_each(|lost| lost.at = lost.at - by);
         self.ended.set_clock_back(by);
+        self.only_paths.set_clock_back(by);
         self.tracks_since = self.tracks_since.map(|since| since - by);
         for state in &mut self.destinations {
             for unseen in state.unseen.values_mut() {
@@ -510,6 +515,7 @@ impl Ledger {
                 }
             }
             state.ends.values_mut().for_each(|it| it.set_clock_back(by));
+            state.earlier_resolves.values_mut().for_each(|it| it.set_clock_back(by));
             (state.late_at, state.failed_at) = (state.late_at - by, state.failed_at - by);
             state.held_groups.values_mut().for_each(|at| *at = *at - by);
             (state.next_timeout, state.repeated_at) = (Timestamp::ZERO, Timestamp::ZERO);
@@ -557,6 +563,8 @@ impl Ledger {
             state.unseen.remove(&slot);
             state.kept.remove(&slot);
             state.ends.remove(&slot);
+            state.earlier_resolves.remove(&slot);
+            state.flushed_ends.remove(&slot);
         }
         self.close_firing(now, alerts, slot, outcome);
         self.close_resolve(slot, outcome);
@@ -564,6 +572,7 @@ impl Ledger {
             *state.progress_mut(slot) = Progress::default();
         }
         if let Some(stored) = alerts.at(slot) {
+            self.only_paths.on_eviction(stored);
             self.ended.remove(stored.id);
         }
     }

@@ -26,7 +26,8 @@ impl Passage<'_> {
             return None;
         }
 
-        let is_stale = state.gate.is_stale(stored) && state.gate.has(GateReason::OtherSenders, now);
+        let is_stale = state.gate.awaits_other_senders(now)
+            && self.ledger.is_stale(state, &state.gate, slot, stored);
         let overtakes = self.earliest_firing.is_some_and(|firing| firing < stored.changed)
             && now < stored.resolved_at() + MAX_HOLD;
         let is_released = |reason| reason == GateReason::Restart && self.is_overdue(slot, stored);

@@ -13,7 +13,7 @@
 //! | Awaited | A refill finds it firing, and lost or missed | The forwarder reports any of its states, or it resolves |
 //! | Skipped | A refill leaves its pending firing to the rule engine | It changes |
 //! | Push unaccepted | It is pushed to a backup | Something that notifies accepts that push, or it is excused |
-//! | Open | Its firing is pending or delivered | A process has had its end for a flush: see `late::resolves` |
+//! | Open | Its firing is pending or delivered | A process has flushed its end, and saved its log: see `late::resolves` |
 //! | Lost | It is open, and the Alertmanager restarts or its end is moved earlier | Its latest state is delivered |
 //! | Resolve due | A review repeats, resends or invents its resolve | The forwarder reports that, it is pushed, or tocsin restarts |
 //!

@@ -25,7 +25,11 @@ impl Need {
         // A restored alert may have resolved while tocsin was down.
         let is_restored = alert.updated_at < grace.started_at;
         match stored.phase {
-            Change::Firing if is_restored && grace.is_firing(stored, now) => Self::NextPush,
+            Change::Firing
+                if is_restored && grace.is_firing(&(stored, Audience::Alertmanagers), now) =>
+            {
+                Self::NextPush
+            }
             _ if is_restored => Self::Nothing,
             Change::Firing if stored.fires(Audience::Alertmanagers, now) => Self::Firing,
             Change::Firing | Change::Resolved => Self::Nothing,
@@ -55,7 +59,6 @@ impl Ledger {
         refill: Refill,
         grace: RestartGrace,
         alerts: &Alerts,
-        has_ended: impl Fn(&StoredAlert) -> bool,
     ) {
         let Some(index) = self.index_of(&to.contact.destination) else { return };
         let mut has_lost_firing = false;
@@ -66,11 +69,9 @@ impl Ledger {
                 continue;
             }
 
-            let need = if has_ended(stored) {
-                // Sending it would reopen an incident that another rule engine has resolved.
-                Need::Nothing
-            } else if to.is_direct_firing(stored)
-                || (to.awaits_push(stored) && grace.is_firing(stored, now))
+            let need = if to.is_direct_firing(stored)
+                || (to.awaits_push(stored)
+                    && grace.is_firing(&(stored, Audience::Alertmanagers), now))
             {
                 Need::NextPush
             } else {
@@ -104,7 +105,8 @@ impl Ledger {
         stored: &StoredAlert,
         now: Timestamp,
     ) -> Need {
-        let fires = stored.fires(Audience::Routes, now) || self.destinations[index].keeps(slot);
+        let fires =
+            stored.fires(Audience::Alertmanagers, now) || self.destinations[index].keeps(slot);
         if fires { Need::Firing } else { Need::Nothing }
     }
 

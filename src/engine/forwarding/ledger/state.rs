@@ -1,6 +1,6 @@
 //! One destination's progress with each alert, and its balance.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::gate::Gate;
 use super::progress::Progress;
-use crate::engine::forwarding::late::state::{Exposure, Unseen};
+use crate::engine::forwarding::late::ends::EarlierResolve;
+use crate::engine::forwarding::late::ends::End;
+use crate::engine::forwarding::late::state::Unseen;
 use crate::engine::forwarding::routing::{GroupKey, Routing};
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Timestamp};
@@ -32,8 +34,14 @@ pub(crate) struct DestinationState {
     pub(in crate::engine::forwarding) progress: Vec<Progress>,
     pub(crate) unseen: BTreeMap<AlertSlot, Unseen>,
     pub(crate) kept: BTreeMap<AlertSlot, Kept>,
-    /// The ends that it has, and may not have flushed. Not durable.
-    pub(in crate::engine::forwarding) ends: BTreeMap<AlertSlot, Exposure>,
+    /// The unseen firings that Prometheus has delivered while tocsin could not. Not durable.
+    pub(in crate::engine::forwarding) delivered_directly: BTreeSet<AlertSlot>,
+    /// The ends that it has, and may not have flushed or saved. Not durable.
+    pub(in crate::engine::forwarding) ends: BTreeMap<AlertSlot, End>,
+    /// Those of them whose alerts fire again. Not durable.
+    pub(in crate::engine::forwarding) earlier_resolves: BTreeMap<AlertSlot, EarlierResolve>,
+    /// The alerts whose end some process has flushed. Not durable.
+    pub(in crate::engine::forwarding) flushed_ends: BTreeSet<AlertSlot>,
     /// When their resolves were last repeated. Not durable.
     pub(in crate::engine::forwarding) repeated_at: Timestamp,
     /// When its process has certainly begun to flush. Not durable.
@@ -73,7 +81,10 @@ impl DestinationState {
             late_at: Timestamp::ZERO,
             held_groups: BTreeMap::new(),
             kept: BTreeMap::new(),
+            delivered_directly: BTreeSet::new(),
             ends: BTreeMap::new(),
+            earlier_resolves: BTreeMap::new(),
+            flushed_ends: BTreeSet::new(),
             repeated_at: Timestamp::ZERO,
             dispatches_at: Timestamp::ZERO,
             next_timeout: Timestamp::ZERO,

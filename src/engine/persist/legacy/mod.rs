@@ -38,4 +38,7 @@ pub(super) fn correct(engine: &mut Engine, version: u8) {
     if version <= v9::VERSION {
         v9::forget_misses_and_repeats(engine);
     }
+    if version <= v13::VERSION {
+        v13::forget_untracked_firings(engine);
+    }
 }

@@ -1,8 +1,11 @@
 //! Journal version 13 joins the failed runs of all users of a job. They count as the failures of the
 //! user who began the firing, because only that user's success ended them.
+//!
+//! It also delivered nothing late with a backup, nor what the polled Prometheus sent directly.
 
 use serde::Deserialize;
 
+use crate::engine::engine::Engine;
 use crate::engine::store::claim::{self, Failure};
 use crate::model::{AlertId, Run};
 
@@ -20,4 +23,20 @@ pub(in crate::engine) fn upgrade(claims: Vec<(AlertId, Claim)>) -> Vec<(AlertId,
         run => claim::Claim { owner: None, failures: Box::new([Failure { user: owner, run }]) },
     };
     claims.into_iter().map(|(id, claim)| (id, upgraded(claim))).collect()
+}
+
+/// No record says that those firings were seen, so a replay would deliver each of them late.
+pub(super) fn forget_untracked_firings(engine: &mut Engine) {
+    let (direct, has_backup) = (&engine.delivery.direct, engine.delivery.needs.is_some());
+    if !has_backup && direct.listed.is_empty() {
+        return;
+    }
+
+    let all = Vec::from_iter(engine.ledger.destinations().iter().map(|it| it.destination.clone()));
+    let is_direct = |stored| all.iter().any(|it| direct.carries(stored, it));
+    for state in engine.ledger.destinations_mut() {
+        state
+            .unseen
+            .retain(|slot, _| !has_backup && !engine.alerts.at(*slot).is_some_and(is_direct));
+    }
 }

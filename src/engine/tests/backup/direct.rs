@@ -113,6 +113,7 @@ fn a_restarted_alertmanager_gets_only_what_prometheus_does_not_send_to_it() {
 #[test]
 fn missed_pushes_of_prometheus_are_skipped_and_page_no_one() {
     let mut world = beside_prometheus(1);
+    world.without_late_delivery();
     push(&mut world, BOTH);
     world.run_to_second(60);
     world.kill_alertmanagers();
@@ -137,7 +138,8 @@ fn a_missed_firing_comes_with_its_next_push_and_precedes_the_resolves() {
         assert_eq!(received(&world, 0), ["rule", "later"]);
         push(&mut world, &["rule", "new", "later"]);
         world.run_to_second(250);
-        assert_eq!(received(&world, 0)[2..], ["rule", "new", "later", "-ended"]);
+        // It had not been flushed, so it is late.
+        assert_eq!(received(&world, 0)[2..], ["rule", "new", "later", "ended"]);
         assert_eq!(world.sidecar.take_sent(), []);
     }
 }
@@ -215,6 +217,7 @@ fn a_missed_resolve_waits_for_the_resends_or_for_15_minutes() {
 #[test]
 fn an_alert_that_a_new_alertmanager_lacks_is_not_stranded() {
     let mut world = beside_prometheus(1);
+    world.without_late_delivery();
     push(&mut world, BOTH);
     list_second(&mut world, 0);
     list_second(&mut world, 1);

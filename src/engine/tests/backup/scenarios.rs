@@ -115,7 +115,7 @@ fn s06_an_alert_that_resolves_during_the_backup_is_resolved_by_both() {
     restart_alertmanager_at(&mut world, 19 * MINUTE + 40);
     world.run(30);
     assert_eq!(world.pages(), ["12:00 a", "17:00 -a"]);
-    assert_eq!(transcript(&mut world.alertmanagers[0].sim), ["0:30 a", "20:10 -a"]);
+    assert_eq!(transcript(&mut world.alertmanagers[0].sim), ["0:30 a", "22:10 -a"]);
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn s07_an_alert_that_resolves_before_the_backup_is_left_to_the_alertmanager() {
     restart_alertmanager_at(&mut world, 19 * MINUTE + 40);
     world.run(30);
     assert_eq!(world.pages(), NOTHING);
-    assert_eq!(transcript(&mut world.alertmanagers[0].sim), ["0:30 a", "20:10 -a"]);
+    assert_eq!(transcript(&mut world.alertmanagers[0].sim), ["0:30 a", "22:10 -a"]);
 }
 
 /// Twelve hours are longer than a log entry lives without repeats.

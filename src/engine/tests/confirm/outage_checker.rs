@@ -134,6 +134,7 @@ fn got_stale_copy(world: &World, alertmanager: &Alertmanager) -> bool {
             if has_grace { world.flags.timeout_grace.unwrap_or_default() } else { Duration::ZERO };
         alert.sender() == Some(PROMETHEUS)
             && !alert.is_resolved_at(now)
+            && !alert.is_marked_late()
             && alert.ends_at < started_at + secs(VALIDITY) + grace
     })
 }

@@ -102,8 +102,9 @@ fn a_page_arrives_after_a_restart_while_prometheus_is_blocked() {
 }
 
 #[test]
-fn a_rule_that_is_removed_during_a_restart_pages_no_one_and_is_missed() {
+fn without_late_delivery_a_rule_that_is_removed_during_a_restart_is_missed() {
     let mut world = polled();
+    world.without_late_delivery();
     let mut views = Views::attach(&mut world);
     world.run(1);
     world.kill_alertmanagers();

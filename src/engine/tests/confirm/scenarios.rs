@@ -298,7 +298,7 @@ fn a_crashing_replica_and_unrelated_reloads_do_not_hide_a_failing_receiver() {
         }
         world.run(minute);
     }
-    assert_eq!(world.pages(), ["8:00 a"]);
+    assert_eq!(world.pages(), ["8:15 a"]);
 }
 
 #[test]

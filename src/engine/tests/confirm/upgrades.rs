@@ -98,7 +98,7 @@ fn a_page_does_not_count_after_alertmanager_has_timed_the_alert_out() {
 }
 
 #[test]
-fn an_upgrade_pages_no_one_and_reopens_no_incident() {
+fn an_upgrade_does_not_page_the_backup() {
     for restarts_tocsin in [true, false] {
         let mut world = with_grace();
         fire_all(&mut world, &["page", "page-ended", "source", "page-target"]);
@@ -120,7 +120,8 @@ fn an_upgrade_pages_no_one_and_reopens_no_incident() {
         world.firing = firing;
         world.run(40);
         assert_eq!(world.pages(), NOTHING);
-        assert_eq!(sent_upstream(&world, "page-ended"), ["page-ended", "-page-ended"]);
+        // Like a plain forwarder, tocsin refills a new Alertmanager with what has the grace.
+        assert_eq!(sent_upstream(&world, "page-ended"), ["page-ended", "-page-ended"].repeat(2));
     }
 }
 

@@ -151,5 +151,6 @@ pub(super) fn direct_path() -> DirectPath {
         unreached: [("http://a".into(), Some(at(81))), ("http://b".into(), None)].into(),
         has_list: false,
         is_only_path: false,
+        ..DirectPath::default()
     }
 }

@@ -144,6 +144,8 @@ pub(super) fn engine() -> Engine {
     let ended = json!([at(70), at(71), at(72), alerts[1].alert.annotations.as_packed(), "/graph"]);
     engine.ledger.ended.insert(alerts[1].id, serde_json::from_value(ended).unwrap());
     engine.ledger.tracks_since = Some(at(73));
+    let only_paths = json!([["http://prometheus", at(77), at(78)]]);
+    engine.ledger.only_paths = serde_json::from_value(only_paths).unwrap();
     let state = &mut engine.ledger.destinations_mut()[0];
     state.late_at = at(74);
     state.unseen.insert(1, serde_json::from_value(json!([at(75), "Unsent"])).unwrap());

@@ -17,7 +17,8 @@ use super::world::merge_entries;
 use super::{ALERTS, NAMES, definition, long_seeds};
 use crate::engine::Input;
 use crate::forward::{
-    BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse, StatusResponse,
+    BoxFuture, Filter, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
+    StatusResponse,
 };
 use crate::model::{Alert, LabelSet, MatcherMode, Timestamp, decode_alerts};
 use crate::seeds;
@@ -113,7 +114,7 @@ impl Post for Network {
     fn firing(
         &self,
         url: Arc<str>,
-        filter: Option<String>,
+        filter: Filter,
         timeout: Duration,
     ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
         self.clients[index_of(&url)].firing(url, filter, timeout)

@@ -17,7 +17,7 @@ use super::notifier::{Downtime, Message, Notifier, name};
 use super::process::{Daemon, Process, Time, set_config};
 use crate::engine::{Cluster, Input, Options, PlanDefinition};
 use crate::forward::{
-    self, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, StatusResponse,
+    self, BoxFuture, Filter, ForwardError, Listed, Post, PostError, PostRequest, StatusResponse,
 };
 use crate::model::{Alert, LabelSet, LogEntry, LogKey, MatcherMode, Timestamp, decode_alerts};
 
@@ -197,7 +197,7 @@ impl Post for Client {
     fn firing(
         &self,
         _url: Arc<str>,
-        _filter: Option<String>,
+        _filter: Filter,
         _timeout: Duration,
     ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
         let upstream = self.upstream.lock().unwrap();

@@ -82,8 +82,8 @@ pub(crate) struct Alertmanager {
     pub(super) maintenance: Maintenance,
     /// Set if its status shows another plan than it runs.
     shown_plan: Option<Arc<Plan>>,
-    /// Before 0.33, its metrics do not show the start delay.
-    pub(crate) hides_start_delay: bool,
+    /// It has a start delay from 0.30, and its metrics show that from 0.33.
+    pub(crate) version: (u32, u32),
     pub(crate) skew: Skew,
     /// `None` while it is down.
     pub(crate) started_at: Option<Timestamp>,
@@ -153,7 +153,7 @@ impl Alertmanager {
             has_crashed: false,
             maintenance: Maintenance::from_startup(now, Vec::new()),
             shown_plan: None,
-            hides_start_delay: false,
+            version: (0, 33),
             skew: Skew::None,
             started_at: Some(now),
             is_frozen: false,

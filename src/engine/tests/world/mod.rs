@@ -95,8 +95,6 @@ pub(super) struct World {
     /// The second of each minute at which the logs are read, or `u64::MAX` for never.
     pub(super) read_phase: u64,
     pub(super) read_at: Timestamp,
-    /// By push URL: the startup that the sidecar has seen.
-    seen_startups: BTreeMap<Arc<str>, Timestamp>,
     pub(super) reports: Vec<Report>,
     /// If set, all reports are moved here, for a history.
     recorded: Option<Vec<(Timestamp, Report)>>,
@@ -127,9 +125,13 @@ pub(super) fn upstream() -> PlanDefinition {
 }
 
 impl World {
-    /// With `--delivery.confirm`, and this configuration at each Alertmanager.
+    /// With `--delivery.confirm`, and this configuration at each Alertmanager. Their version has no start
+    /// delay, so an alert is on time from the first second on.
     pub(super) fn new(definition: &PlanDefinition, replicas: u32) -> Self {
-        Self::with(definition, replicas, |world| world.flags.confirm = true)
+        Self::with(definition, replicas, |world| {
+            world.flags.confirm = true;
+            world.alertmanagers.iter_mut().for_each(|it| it.version = (0, 29));
+        })
     }
 
     /// With the default flags, unless `configure` changes them before the first startup.
@@ -160,7 +162,6 @@ impl World {
             timeout: secs(10),
             read_phase: 0,
             read_at: START,
-            seen_startups: BTreeMap::new(),
             reports: Vec::new(),
             recorded: None,
             questions: Vec::new(),
@@ -348,7 +349,6 @@ impl World {
 
     /// Runs the programs' own timers. Prometheus pushes nothing, and nothing is polled or read.
     pub(super) fn advance(&mut self, by: Duration) {
-        self.read_before_refill();
         let now = self.now() + by;
         self.advanced_to = now;
         self.run_forwarders(|_| ());

@@ -13,8 +13,8 @@ use crate::engine::tests::sim::secs;
 use crate::engine::tests::simulation::process::Process;
 use crate::engine::{Input, Routing};
 use crate::forward::{
-    Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
-    StatusResponse,
+    Api, BoxFuture, Dispatch, Filter, ForwardError, Listed, Post, PostError, PostRequest,
+    PostResponse, StatusResponse,
 };
 use crate::model::{
     Alert, FailureReason, LabelSet, MatcherMode, RelabelRule, Silence, Timestamp, decode_alerts,
@@ -231,16 +231,17 @@ impl Post for Client {
             if let Api::V2 { .. } = status.api {
                 this.report_config(&url).await;
             }
+            let version = this.at(&url, |it| Some(it.version));
             this.note_status(url, status.api);
             let is_served = matches!(status.api, Api::V2 { .. });
-            Ok(StatusResponse { config: is_served.then(Arc::default), ..status })
+            Ok(StatusResponse { config: is_served.then(Arc::default), version, ..status })
         })
     }
 
     fn firing(
         &self,
         url: Arc<str>,
-        _filter: Option<String>,
+        filter: Filter,
         timeout: Duration,
     ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
         let this = self.clone();
@@ -248,18 +249,25 @@ impl Post for Client {
             if this.get(&url, timeout).await != Response::Original {
                 return None;
             }
-            this.at(&url, |it| Some(list_firing(it, this.process.now())))
+            let mut firing = this.at(&url, |it| Some(list_firing(it, this.process.now())))?;
+            firing.retain(|labels, _| filter.matches(labels));
+            Some(firing)
         })
     }
 
-    fn is_dispatching(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<bool> {
+    fn dispatch(&self, url: Arc<str>, timeout: Duration) -> BoxFuture<Dispatch> {
         let this = self.clone();
         Box::pin(async move {
-            let is_dispatching = |it: &mut Alertmanager| {
+            let has_gauge = |it: &mut Alertmanager| {
                 it.advance_to(this.process.now());
-                it.has_metrics && (it.hides_start_delay || it.is_dispatching())
+                it.has_metrics.then(|| it.version < (0, 33) || it.is_dispatching())
             };
-            this.get(&url, timeout).await == Response::Original && this.at(&url, is_dispatching)
+            let is_read = this.get(&url, timeout).await == Response::Original;
+            match this.at(&url, has_gauge).filter(|_| is_read) {
+                Some(true) => Dispatch::Running,
+                Some(false) => Dispatch::Delayed,
+                None => Dispatch::Unknown,
+            }
         })
     }
 

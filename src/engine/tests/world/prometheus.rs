@@ -30,8 +30,8 @@ pub(crate) struct Prometheus {
 
 #[derive(Default)]
 pub(crate) struct Rules {
-    /// Each with its name. `None` while Prometheus is down.
-    pub(crate) states: Option<Vec<(String, RuleState)>>,
+    /// Each with its alert's labels. `None` while Prometheus is down.
+    pub(crate) states: Option<Vec<(LabelSet, RuleState)>>,
     /// Whether it has loaded its rules since the last poll.
     pub(crate) has_reloaded: bool,
 }

@@ -1,8 +1,6 @@
 //! The rounds of confirmation, in which the sidecar reads the Alertmanagers.
 
-use std::sync::Arc;
-
-use super::{Condition, ENTRY, Link, MINUTE, STEP, World, clock, labels_of};
+use super::{ENTRY, Link, MINUTE, STEP, World, clock, labels_of};
 use crate::confirm::{ConfirmSettings, Confirmer, Question, ReadConfig};
 use crate::daemon;
 use crate::engine::Input;
@@ -35,23 +33,6 @@ impl World {
                 || self.sidecar.engine.needs_read(self.read_at, &self.confirmer.paging())
         };
         if since_read == 0 || (since_read % URGENT_INTERVAL < STEP && is_urgent()) {
-            self.confirm();
-        }
-    }
-
-    /// The round that the forwarder asks for before it refills a restarted Alertmanager.
-    pub(super) fn read_before_refill(&mut self) {
-        if self.sidecar.down.is_some() {
-            return;
-        }
-
-        let mut has_restarted = false;
-        let all = self.alertmanagers.iter().filter(|it| it.has(Link::Push) && it.is_discovered);
-        for one in all.filter(|it| !it.conditions[0].is_some_and(Condition::fails_reads)) {
-            let (url, started_at) = (Arc::clone(&one.destination.url), one.started_at.unwrap());
-            has_restarted |= self.seen_startups.insert(url, started_at) != Some(started_at);
-        }
-        if has_restarted && self.sidecar.engine.needs_logs_before_refill(self.sidecar_time()) {
             self.confirm();
         }
     }

@@ -191,6 +191,14 @@ impl World {
         self.peer = Some(Sidecar::new(&self.time, name, self.now()));
     }
 
+    /// Sets `--alertmanager.late-max-age=0s`, so that a page that a fault has cost stays lost.
+    pub(crate) fn without_late_delivery(&mut self) {
+        self.flags.late_max_age = Duration::ZERO;
+        let now = self.sidecar.now;
+        self.sidecar.engine.limits.late_max_age = Duration::ZERO;
+        self.sidecar.engine.switch_late_delivery(now);
+    }
+
     /// Sets `--delivery.pagers`.
     pub(crate) fn set_pagers(&mut self, list: &str) {
         self.flags.pagers = Some(list.parse().unwrap());
@@ -412,7 +420,6 @@ impl World {
 
     /// Lets the forwarders do all that is due.
     pub(crate) fn forward(&mut self) {
-        self.read_before_refill();
         self.run_forwarders(|_| ());
     }
 

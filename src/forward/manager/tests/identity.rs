@@ -3,6 +3,7 @@
 use tokio::time::sleep;
 
 use super::*;
+use crate::model::RESEND_TIME;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -27,7 +28,9 @@ async fn a_resolve_waits_for_the_status_that_reveals_a_restart() {
 
     rig.network.set("am", Behavior::Up);
     sleep(6 * SECOND).await;
-    assert_eq!(rig.network.names("am").split_off(3), ["a", "c", "b"]);
+    assert_eq!(rig.network.names("am").split_off(3), ["a", "c"]);
+    sleep(RESEND_TIME).await;
+    assert_eq!(rig.network.names("am").split_off(5), ["b"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -113,7 +113,7 @@ async fn a_failed_resolve_follows_the_firing_alerts_after_a_restart_behind_a_pro
 
     rig.network.started.lock().unwrap().insert("am".to_owned(), 1);
     rig.network.set("am", Behavior::Up);
-    wait(10).await;
+    tokio::time::sleep(Duration::from_mins(3)).await;
     assert_eq!(rig.network.names("am").split_off(2), ["alert0001", "alert0000"]);
 }
 

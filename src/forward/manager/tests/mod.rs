@@ -27,6 +27,7 @@ use crate::engine::{Engine, Input, StoreLimits};
 use crate::forward::chain::PeerInfo;
 use crate::forward::config::SetConfig;
 use crate::forward::known_targets::KnownTargets;
+use crate::forward::listing::Filter;
 use crate::forward::post::{
     Api, BoxFuture, ForwardError, Listed, Post, PostError, PostRequest, PostResponse,
     StatusResponse,
@@ -342,7 +343,7 @@ impl Post for Client {
     fn firing(
         &self,
         _url: Arc<str>,
-        _filter: Option<String>,
+        _filter: Filter,
         _timeout: Duration,
     ) -> BoxFuture<Option<HashMap<LabelSet, Listed>>> {
         *self.0.listings.lock().unwrap() += 1;

@@ -92,13 +92,3 @@ async fn an_alertmanager_counts_as_up_while_hanging_alerts_leave_no_time_for_pro
     rig.push(rig.firing(numbered(0..16)));
     assert!(attempts(&rig, 60).await.contains(&true));
 }
-
-#[tokio::test(start_paused = true)]
-async fn with_a_backup_a_probe_that_finds_a_restart_resends_every_firing_alert() {
-    let rig = probing().await;
-    rig.push(rig.firing(numbered(0..2)));
-    rig.settle().await;
-    rig.network.restart("one");
-    tokio::time::sleep(INTERVAL * 2).await;
-    assert_eq!(rig.network.batches("one"), [2, 2]);
-}

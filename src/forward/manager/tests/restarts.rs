@@ -164,7 +164,8 @@ async fn resolves_wait_until_the_restored_firing_alerts_are_resent() {
 async fn resolves_follow_when_the_restored_firing_alert_is_rejected_or_resolves() {
     for is_rejected in [true, false] {
         let (rig, received) = both_restart_with_a_pending_resolve().await;
-        tokio::time::sleep(Duration::from_secs(10)).await;
+        // The other senders have resent by then.
+        tokio::time::sleep(Duration::from_mins(3)).await;
         if is_rejected {
             rig.network.set("am", Behavior::Rejects("a"));
             rig.push(rig.firing(["a".to_owned()]));
@@ -205,7 +206,7 @@ async fn a_refill_is_stored_as_interrupted_until_the_resolves_are_released() {
     let destination =
         rig.store.engine.lock().unwrap().ledger().balances().next().unwrap().0.clone();
     let stored = || rig.store.known.borrow().refill(&destination, started_at);
-    tokio::time::sleep(Duration::from_secs(10)).await;
+    tokio::time::sleep(Duration::from_mins(3)).await;
     assert_eq!(stored(), Refill::Interrupted);
 
     rig.push(rig.firing(["a".to_owned()]));

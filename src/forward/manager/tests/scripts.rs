@@ -124,18 +124,19 @@ async fn a_recent_resolve_is_repeated_unless_the_alert_has_fired_again_elsewhere
     rig.push(["old", "recent", "again"].map(|name| valid_for(&rig, name, 60)).into());
     wait(1).await;
     rig.push(vec![valid_for(&rig, "old", 0)]);
-    wait(15).await;
+    wait(30).await;
     rig.push(["recent", "again", "never fired"].map(|name| valid_for(&rig, name, 0)).into());
     restart_tocsin(&rig).await;
 
+    let received = rig.network.names("am").len();
     rig.network.restart("am");
     rig.network.firing.lock().unwrap().insert("again".to_owned(), (rig.clock)());
-    wait(3).await;
-    assert_eq!(rig.network.names("am").split_off(7), ["recent"]);
+    wait(4).await;
+    assert_eq!(rig.network.names("am").split_off(received), ["recent"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_resolves_of_events_from_before_a_restart_wait_for_other_senders() {
+async fn only_the_resolves_from_before_a_restart_wait_for_other_senders() {
     // How far the reported start lies ahead of its return, and how long the hold then lasts.
     for (ahead, held_for) in [(0, 150), (-60, 90), (3600, 150)] {
         let rig = Rig::with(&["am"], |_| {}).await;
@@ -154,10 +155,10 @@ async fn only_the_resolves_of_events_from_before_a_restart_wait_for_other_sender
         tokio::time::sleep(Duration::from_secs(10)).await;
         rig.push(vec![valid_for(&rig, "fresh", 0)]);
         tokio::time::sleep(Duration::from_secs(held_for - 12)).await;
-        assert_eq!(rig.network.names("am").split_off(4), ["fresh", "rule", "fresh"]);
+        assert_eq!(rig.network.names("am").split_off(4), ["fresh", "fresh"]);
 
         tokio::time::sleep(Duration::from_secs(10)).await;
-        assert_eq!(rig.network.names("am").split_off(7), ["repeated", "pending"]);
+        assert_eq!(rig.network.names("am").split_off(6), ["repeated", "pending", "rule"]);
     }
 }
 

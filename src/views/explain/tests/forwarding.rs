@@ -520,7 +520,7 @@ fn an_alertmanager_whose_entry_drops_the_alert_is_not_blamed() {
     for response in [rendered(&stranded), tocsin.explain("Blip")] {
         let text = response["verdict"]["text"].as_str().unwrap();
         assert!(text.contains("staging") && !text.contains("prod"), "{text}");
-        assert!(text.ends_with("is it a login?"), "{text}");
+        assert!(text.contains("is it a login?") && !text.contains("?."), "{text}");
     }
 }
 

@@ -34,7 +34,6 @@ async fn a_pending_resolve_does_not_close_an_incident_in_which_a_restored_alert_
     hook.wait_for_body(|body| body["groupLabels"]["job"] == "before").await;
 
     alertmanager.stop().await;
-    // From the port, a restored resolve would also wait 2m30s for other senders.
     assert_eq!(tocsin.push_over_socket(&alerts("B", -1)).await, 200);
     tocsin.stop().await;
     alertmanager.start_again().await;
@@ -46,6 +45,8 @@ async fn a_pending_resolve_does_not_close_an_incident_in_which_a_restored_alert_
         hook.wait_for_body(|body| body["groupLabels"]["job"] == job).await;
     }
 
+    // Unless it is resent, the restored resolve also waits 2m30s for other senders.
+    assert_eq!(tocsin.push_over_socket(&alerts("B", -1)).await, 200);
     assert_eq!(tocsin.push(&canary("before")).await, Ok(200));
     push(&tocsin, "A", 3600).await;
     hook.wait_for_body(has_resolve).await;

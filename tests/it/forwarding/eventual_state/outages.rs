@@ -52,7 +52,7 @@ async fn a_failed_request_is_not_mistaken_for_a_restart() {
     push(&tocsin, &[fires("shop", "Fires", 3600.0), fires("shop", "Over", 3600.0)]).await;
     // An event's resolve from before the first handshake would be held.
     wait_for_alert(&alertmanager, "Over firing").await;
-    push(&tocsin, &[resolved("shop", "Over")]).await;
+    push(&tocsin, &[alert("shop", "Over", &from_now(0.0))]).await;
     wait_for_alert(&alertmanager, "Over resolved").await;
     tocsin.wait_for_metric("tocsin_changes_pending", 0.0).await;
     let before = sent(&alertmanager).len();
@@ -91,6 +91,17 @@ async fn a_failed_request_is_not_mistaken_for_a_restart() {
 /// A restarted Alertmanager has lost its alerts but not its notification log. Firing alerts must
 /// precede the resolve, or the receiver would be told that all have resolved. The Alertmanager's
 /// clock is an hour behind.
+/// After a restart, a stored resolve waits for 2m30s, but a rule engine's resend does not.
+async fn resend_resolves(tocsin: &Tocsin, alertmanager: &Sink, names: &[&str]) {
+    for name in names {
+        eventually("the resolve is forwarded", || async {
+            push_from_rules(tocsin, &[resolved("shop", name)]).await;
+            sent(alertmanager).contains(&format!("{name} resolved")).then_some(())
+        })
+        .await;
+    }
+}
+
 #[tokio::test]
 async fn a_restarted_alertmanager_receives_firing_alerts_first() {
     let address = free_addr().to_string();
@@ -103,7 +114,8 @@ async fn a_restarted_alertmanager_receives_firing_alerts_first() {
     drop(alertmanager);
     push_from_rules(&tocsin, &[resolved("shop", "Over")]).await;
     let alertmanager = mock_alertmanager_at(&address, -3600.0).await;
-    wait_for_alert(&alertmanager, "Over resolved").await;
+    tocsin.wait_for_log(&["Alertmanager has restarted"]).await;
+    resend_resolves(&tocsin, &alertmanager, &["Over"]).await;
     let requests = alertmanager.messages("/api/v2/alerts");
     assert_eq!(requests[0], "Fires firing", "{requests:?}");
     tocsin.assert_balance().await;
@@ -123,8 +135,9 @@ async fn the_log_has_a_restart_and_the_firing_that_it_hid() {
     push_from_rules(&tocsin, &[resolved("shop", "Short")]).await;
     drop(alertmanager);
     push_from_rules(&tocsin, &[resolved("shop", "Long")]).await;
-    let _alertmanager = mock_alertmanager_at(&address, LONG_AGO).await;
+    let alertmanager = mock_alertmanager_at(&address, LONG_AGO).await;
     tocsin.wait_for_log(&["Alertmanager has restarted"]).await;
+    resend_resolves(&tocsin, &alertmanager, &["Short", "Long"]).await;
     tocsin.wait_for_log(&["ended before", "alerts=Short", "num_alerts=1"]).await;
 }
 

@@ -45,8 +45,12 @@ async fn a_held_resolve_keeps_waiting_and_is_not_lost() {
             tocsin.start().await;
             restarted.wait_for_body(|body| body.to_string().contains("Firing")).await;
 
-            // Without the hold, the older resolve would be sent first.
-            let fresh = json!([{ "labels": { "alertname": "Fresh" }, "endsAt": ago(1) }]);
+            // A rule engine's resolve does not wait. Without the hold, the older one would be sent first.
+            let fresh = json!([{
+                "labels": { "alertname": "Fresh" },
+                "endsAt": ago(1),
+                "generatorURL": "http://prometheus:9090/graph?g0.expr=up",
+            }]);
             assert_eq!(tocsin.push(&fresh).await, Ok(200));
             wait_for_resolve(&restarted, "Fresh").await;
             assert!(!has_resolve(&restarted, "Held"));

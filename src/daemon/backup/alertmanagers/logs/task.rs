@@ -92,7 +92,6 @@ impl ConfirmTask {
 
         loop {
             let began = Instant::now();
-            let _waiting = self.upstream.rounds.take();
             confirmer = match self.round(confirmer).await {
                 Ok(confirmer) => confirmer,
                 Err(reason) => {
@@ -105,10 +104,7 @@ impl ConfirmTask {
                 }
             };
 
-            tokio::select! {
-                () = self.next_round(began, confirmer.urgent_from()) => {}
-                () = self.upstream.rounds.requested() => {}
-            }
+            self.next_round(began, confirmer.urgent_from()).await;
         }
     }
 

@@ -144,15 +144,17 @@ fn only_the_latest_names_of_lost_events_are_kept() {
 }
 
 #[test]
-fn the_first_contact_holds_only_the_resolves_from_before_the_alertmanagers_start() {
+fn only_a_resolve_that_ends_a_firing_after_the_alertmanagers_start_does_not_wait() {
     let am = to(1, "am");
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, event("before", 0, 0));
-    fixture.push(20, event("after", 20, 20));
+    fixture.push(15, event("after", 15, 999));
+    fixture.push(20, event("after", 15, 20));
+    fixture.push(20, event("healthy", 20, 20));
 
     fixture.0.handle(at(21), Input::Restarted { destination: am.clone(), started_at: at(10) });
     assert_eq!(fixture.names(159, &am), ["after"]);
-    assert_eq!(fixture.names(160, &am), ["before", "after"]);
+    assert_eq!(fixture.names(160, &am), ["before", "after", "healthy"]);
 }
 
 #[test]

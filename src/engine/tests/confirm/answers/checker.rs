@@ -15,7 +15,9 @@ use crate::engine::tests::world::{DEADLINE, Link, MINUTE, STEP, Views, World, la
 use crate::model::PageOutcome::{
     self, BackupPaged, Missed, NoPageDue, Paged, ProbablyPaged, Unknown, Waiting,
 };
-use crate::model::{Fingerprint, FiringFacts, LostEvidence, PageReason, Timestamp, hash_labels};
+use crate::model::{
+    Fingerprint, FiringFacts, LostEvidence, PageReason, PageStage, Timestamp, hash_labels,
+};
 
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
@@ -230,11 +232,16 @@ impl AnswerChecker {
         let firing = &mut self.firings[index];
         (firing.backup_at, firing.was_unaccepted) = (backup_at, is_unaccepted);
         let is_read = |at: u64| at.max(firing.disturbed_at.unwrap_or(0)) + LAG <= now;
-        if firing.ended_at.is_some_and(is_read) {
+        if firing.ended_at.is_some_and(is_read) && outcome != Waiting {
             firing.settled = Some(outcome);
         }
         firing.false_since = truth.is_err().then(|| firing.false_since.unwrap_or(now));
         if firing.false_since.is_some_and(|at| at + LAG <= now) { truth } else { Ok(()) }
+    }
+
+    fn awaits_late_page(&self, firing: &Firing) -> bool {
+        firing.outage_at.is_some()
+            && self.facts(firing).pagers.iter().any(|it| it.stage == PageStage::Late)
     }
 
     /// It has not been read yet, or a request that was under way at its end has since ended.
@@ -298,7 +305,9 @@ impl AnswerChecker {
             Unknown if self.has_log && firing.was_rejected(world) => {
                 ("Unknown, but rejected", disturbed)
             }
-            Waiting if firing.ended_at.is_some() => ("Waiting after its end", None),
+            Waiting if firing.ended_at.is_some() && !self.awaits_late_page(firing) => {
+                ("Waiting after its end", None)
+            }
             ProbablyPaged if self.has_log => ("Probably paged, with the log", None),
             _ => return Ok(None),
         };

@@ -38,6 +38,7 @@ fn told_after(world: &mut World, seconds: u64, name: &'static str) -> Vec<String
 fn a_page_that_a_crash_or_a_restart_loses_may_have_been_missed() {
     for fault in [World::kill_alertmanagers, World::restart_alertmanagers] {
         let mut world = lone();
+        world.without_late_delivery();
         world.fire("a");
         world.wait(10);
         fault(&mut world);
@@ -53,6 +54,7 @@ fn a_page_that_a_crash_or_a_restart_loses_may_have_been_missed() {
 #[test]
 fn every_view_shows_a_page_that_may_have_been_missed() {
     let mut world = lone();
+    world.without_late_delivery();
     let mut views = Views::attach(&mut world);
     world.fire("a");
     world.wait(10);
@@ -72,6 +74,7 @@ fn every_view_shows_a_page_that_may_have_been_missed() {
 #[test]
 fn an_event_with_only_an_end_is_told_with_its_arrival() {
     let mut world = lone();
+    world.without_late_delivery();
     // The intake takes a missing start from the end.
     let push_with_end = |world: &mut World, end| {
         world.push(vec![alert("a", "", (end, end), world.now())]);
@@ -125,6 +128,7 @@ fn a_restart_is_told_only_if_it_takes_every_replica() {
     for (replicas, told) in [(1, 0), (2, 1)] {
         let mut world = site(Setup::Log, &config("webhook"), Answer::Ok);
         world.poll_prometheus();
+        world.without_late_delivery();
         // No log entry shows when this group is flushed.
         world.silence("a", 3600);
         world.fire("a");
@@ -229,6 +233,7 @@ fn a_firing_between_two_flushes_is_told_if_its_pager_is_failing() {
 fn a_restart_is_told_only_for_a_firing_that_would_have_met_a_flush() {
     for (minute, told) in [(2, 0), (5, 1)] {
         let mut world = with_paged_group();
+        world.without_late_delivery();
         world.run(minute);
         world.fire("b");
         world.wait(10);
@@ -344,6 +349,7 @@ fn another_groups_delivery_does_not_make_up_for_a_failed_flush() {
 #[test]
 fn a_page_that_a_restart_has_delayed_does_not_show_when_its_group_was_due() {
     let mut world = lone();
+    world.without_late_delivery();
     world.fire("a");
     world.fire("b");
     world.wait(10);
@@ -361,6 +367,7 @@ fn a_page_that_a_restart_has_delayed_does_not_show_when_its_group_was_due() {
 #[test]
 fn a_firing_between_two_flushes_is_told_if_its_page_to_the_backup_has_failed() {
     let mut world = with_paged_group();
+    world.without_late_delivery();
     world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);
     world.kill_alertmanagers();
     world.fire("b");
@@ -406,4 +413,19 @@ fn only_a_flush_during_a_silence_has_lost_no_page() {
             assert_eq!(found, told, "{silenced:?}, {chat:?}");
         }
     }
+}
+
+#[test]
+fn the_backup_is_told_during_an_outage_and_the_late_page_then_counts() {
+    let mut world = lone();
+    let mut views = Views::attach(&mut world);
+    world.kill_alertmanagers();
+    world.fire("a");
+    assert_eq!(told_after(&mut world, 45, "a"), ["a"]);
+    assert_eq!(views.explain(&mut world, "a", None)["verdict"]["pageOutcome"], "waiting");
+
+    world.restart_alertmanagers();
+    world.wait(20 * MINUTE);
+    assert_eq!(views.explain(&mut world, "a", None)["verdict"]["pageOutcome"], "paged");
+    assert_eq!((told_names(&world), world.sidecar.sent.len()), (vec!["a"], 0));
 }

@@ -163,14 +163,14 @@ fn a_failing_pagers_alert_says_when_the_backup_is_due() {
 }
 
 #[test]
-fn an_outage_misses_a_short_firing_and_pages_the_backup_for_a_long_one() {
+fn an_outage_delays_a_short_firing_and_pages_the_backup_for_a_long_one() {
     for mut site in sites(config("slack"), Answer::Ok) {
         site.world.kill_alertmanagers();
         site.world.fire("source");
         site.world.fire("a");
         site.assert("source", "waiting", "the backup is due at 12:03:00 UTC");
         site.fire_for("b", 70);
-        site.assert("b", "missed", "was not accepting the alert");
+        site.assert("b", "waiting", "tocsin delivers it late");
         site.assert("source", "backup_paged", "down or unreachable");
         site.assert("a", "no_page_due", "The alert source inhibited it.");
     }
@@ -193,6 +193,7 @@ fn a_page_during_a_lockout_is_not_called_missed() {
 fn an_outage_is_not_called_a_lockout() {
     for delay in [0, 30, 40] {
         for mut site in sites(config("slack"), Answer::Ok) {
+            site.world.without_late_delivery();
             site.world.fire("noise");
             site.world.wait(10);
             site.world.kill_alertmanagers();
@@ -210,6 +211,7 @@ fn a_firing_that_ends_before_a_poll_shows_the_lockout_is_unknown() {
     let mut definition = config("slack");
     definition.routes[0].group_wait = Some(secs(0));
     for mut site in sites(definition, Answer::Ok) {
+        site.world.without_late_delivery();
         site.world.cut_off();
         site.world.fire("a");
         site.world.wait(20);

@@ -104,7 +104,7 @@ fn an_event_waits_for_the_backup_without_confirmation() {
 }
 
 #[test]
-fn an_event_that_was_muted_until_its_timeout_pages_no_one_after_an_outage() {
+fn an_event_that_was_muted_until_its_timeout_does_not_page_the_backup() {
     for is_silenced in [true, false] {
         let mut world = world(true, 1);
         if is_silenced {
@@ -114,10 +114,9 @@ fn an_event_that_was_muted_until_its_timeout_pages_no_one_after_an_outage() {
         }
         push_in_outage(&mut world);
         world.run(8);
-        world.alertmanagers[0].sim.sent.clear();
         restart(&mut world);
         world.run(10);
-        assert_eq!([notified(&world), paged(&world)], [NOTHING; 2], "silenced: {is_silenced}");
+        assert_eq!(paged(&world), NOTHING, "silenced: {is_silenced}");
     }
 }
 
@@ -132,7 +131,7 @@ fn a_silence_that_begins_after_a_page_was_due_only_delays_the_backup() {
 }
 
 #[test]
-fn an_event_that_has_paged_is_not_sent_again_after_a_lockout() {
+fn an_event_that_has_paged_does_not_page_the_backup_in_a_lockout() {
     let mut world = world(true, 1);
     world.push(vec![event(&world, "a")]);
     world.run(2);
@@ -140,7 +139,7 @@ fn an_event_that_has_paged_is_not_sent_again_after_a_lockout() {
     world.run(7);
     world.repair_links();
     world.run(9);
-    assert_eq!(notified(&world), ["a", "-a"]);
+    assert_eq!(notified(&world), ["a", "-a", "a"], "as with a plain forwarder");
     assert_eq!(paged(&world), NOTHING);
 }
 

@@ -148,9 +148,9 @@ fn a_replay_closes_a_firing_that_has_timed_out_between_two_reviews() {
 fn an_inhibitor_ends_although_every_request_times_out() {
     let setup =
         Setup { group_wait: 10, group_interval: 60, ..Setup::new(Recipe::Beside, Own::Backup, 1) };
-    for kind in [Kind::Job, Kind::Shortened] {
+    for (kind, start) in [(Kind::Job, 420), (Kind::Shortened, 240), (Kind::Shortened, 420)] {
         let direct = Source { kind: RULE, ..target(840..925) };
-        let sources = [job(10..LASTING), inhibitor(kind, 420..445), direct];
+        let sources = [job(10..LASTING), inhibitor(kind, start..445), direct];
         assert_harmless(setup, &sources, &[fault(Link(Condition::Overloaded), 405..1425)]);
     }
 }

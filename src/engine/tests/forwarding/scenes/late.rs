@@ -149,8 +149,8 @@ fn a_jobs_stored_failure_pages_although_its_stored_success_follows_at_once() {
 }
 
 #[test]
-fn the_polled_prometheus_is_late_unless_it_lists_the_alertmanager() {
-    for (is_listed, expected) in [(false, &PAGED_AND_RESOLVED[..]), (true, &[])] {
+fn the_polled_prometheus_is_late_although_it_lists_the_alertmanager() {
+    for is_listed in [false, true] {
         let mut world = world(false, 1);
         let url = world.alertmanagers[0].destination.url.clone();
         world.sidecar.handle(Input::Delivery(DeliveryInput::DirectPath(Box::new(DirectPath {
@@ -169,7 +169,7 @@ fn the_polled_prometheus_is_late_unless_it_lists_the_alertmanager() {
             world.push(vec![alert("job", &link, (starts_at, now + secs(lasts)), now)]);
             world.wait(MINUTE);
         }
-        assert_eq!(after_return(&mut world), expected, "listed: {is_listed}");
+        assert_eq!(after_return(&mut world), PAGED_AND_RESOLVED, "listed: {is_listed}");
     }
 }
 

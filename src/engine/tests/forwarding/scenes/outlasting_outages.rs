@@ -249,6 +249,8 @@ fn a_push_during_a_request_is_sent_after_it() {
 #[test]
 fn a_failure_during_the_request_for_its_resolve_survives_an_outage_and_a_crash() {
     let mut world = world(false, 1);
+    // A young Alertmanager would not be sent this resolve.
+    world.wait(3 * MINUTE);
     world.alertmanagers[0].conditions[0] = Some(Condition::Slow);
     for validity in [0, DAY] {
         world.advance(secs(1));

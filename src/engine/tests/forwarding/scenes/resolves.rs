@@ -169,8 +169,9 @@ fn an_alertmanager_whose_clock_is_ahead_does_not_prolong_the_wait() {
 }
 
 #[test]
-fn a_resolve_is_resent_after_a_restart_until_it_has_been_flushed() {
-    for (minute, repeats) in [(4, 1), (10, 0)] {
+fn a_resolve_is_resent_after_a_restart_until_it_has_been_saved() {
+    // It is also renewed once, after its flush.
+    for (minute, repeats) in [(4, 1), (10, 2), (30, 1)] {
         let mut world = shared_incident(&["job"]);
         world.push(vec![resolve(&world, "job")]);
         world.run(minute);

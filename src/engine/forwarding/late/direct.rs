@@ -1,0 +1,85 @@
+//! Spares the late page for a firing that the polled Prometheus has evidently delivered itself.
+//!
+//! Suppose that a network policy blocks only tocsin, while Prometheus still reaches Alertmanager. To
+//! tocsin, that looks like an outage, so it would later repeat each page of that time. Prometheus's
+//! counters tell the two apart, as they do for the backup. In doubt, the firing is sent.
+
+use super::state::{Exposure, LateStep};
+use crate::engine::engine::Engine;
+use crate::engine::forwarding::ledger::Ledger;
+use crate::engine::store::alerts::{Alerts, StoredAlert};
+use crate::model::{Change, Timestamp};
+
+impl Engine {
+    /// A poll has shown where Prometheus delivers while tocsin cannot.
+    pub(in crate::engine) fn follow_direct_deliveries(&mut self, now: Timestamp) {
+        let mut steps = Vec::new();
+        for index in 0..self.ledger.destinations.len() {
+            let (path, state) = (&self.delivery.direct, &self.ledger.destinations[index]);
+            let Some(period) = path.lockout(&state.destination) else {
+                // An Alertmanager that tocsin reaches again keeps them for its review.
+                if state.is_failing {
+                    self.ledger.destinations[index].delivered_directly.clear();
+                }
+                continue;
+            };
+
+            // An inhibitor whose resolve waits in tocsin may have muted what Prometheus has delivered.
+            let mut muting = self.ledger.muting(now, index, &self.alerts);
+            let routing = self.ledger.routing(state.destination.set);
+            for (slot, stored) in self.alerts.slots() {
+                let progress = state.progress(slot);
+                let waits = progress.is_pending(Change::Resolved) || progress.is_lost();
+                if waits && progress.is_open() && !path.carries(stored, &state.destination) {
+                    muting.add(routing, &stored.alert.labels, now);
+                }
+            }
+
+            let is_delivered = |stored: &StoredAlert| {
+                path.carries(stored, &state.destination)
+                    && muting.until(routing, &stored.alert.labels).is_none()
+            };
+            let delivered = state.unseen.iter().filter(|(slot, unseen)| {
+                period.contains(&unseen.fired_at)
+                    && self.alerts.at(**slot).is_some_and(is_delivered)
+            });
+            let delivered = delivered.map(|(slot, _)| *slot).collect();
+
+            self.ledger.destinations[index].delivered_directly = delivered;
+            let [finished, _] = self.ledger.review_direct(index, period.end, &self.alerts);
+            steps.push(finished);
+        }
+        self.record_late(now, steps);
+    }
+}
+
+impl Ledger {
+    /// The Alertmanager has worked `until` this time. Finishes the firings that Prometheus has delivered
+    /// and that have ended or had their hold by then. The others are on time.
+    pub(super) fn review_direct(
+        &self,
+        index: usize,
+        until: Timestamp,
+        alerts: &Alerts,
+    ) -> [LateStep; 2] {
+        let state = &self.destinations[index];
+        let (mut finished, mut on_time) = (Vec::new(), Vec::new());
+        for &slot in &state.delivered_directly {
+            let Some((unseen, stored)) = state.unseen.get(&slot).zip(alerts.at(slot)) else {
+                continue;
+            };
+            let timers = self.routing(state.destination.set).timers(&stored.alert.labels);
+            let flushed_at = unseen.fired_at + timers.map(|it| it.hold).unwrap_or_default();
+            if self.end_of(until, slot, stored).map_or(flushed_at, |end| end.min(flushed_at))
+                <= until
+            {
+                finished.push(stored.id);
+            } else {
+                on_time.push((stored.id, Exposure::OnTime { until: flushed_at }));
+            }
+        }
+
+        let at = || state.destination.clone();
+        [LateStep::Finish(at(), finished), LateStep::Set(at(), on_time)]
+    }
+}
