@@ -10,7 +10,7 @@ use super::script::{Kind, RESOLVE_TIMEOUT, Role, Source, VALIDITY};
 use super::senders::REPEAT_INTERVAL;
 use super::setup::Recipe;
 use crate::engine::tests::world::{
-    Condition, Disturbance, Episode, MINUTE, Part, SAVE_INTERVAL, Skew,
+    Condition, DEADLINE, Disturbance, Episode, MINUTE, Part, SAVE_INTERVAL, Skew,
 };
 
 /// tocsin assumes this delay if Alertmanager's metrics do not show it.
@@ -30,6 +30,7 @@ pub(super) enum Cause {
     ShortWithBackup,
     BetweenFlushes,
     UnseenFreeze,
+    UnseenRestart,
     HiddenStartDelay,
     ShiftedMute,
     GraceMutes,
@@ -45,7 +46,7 @@ const PAGE: &[Harm] = &[Harm::LostPage, Harm::LatePage];
 const OPEN: &[Harm] = &[Harm::OpenIncident, Harm::LostPage];
 
 /// Each with the harms that it may excuse, and the words that begin its entry.
-const CAUSES: [(Cause, &[Harm], &str); 20] = [
+const CAUSES: [(Cause, &[Harm], &str); 21] = [
     (Cause::BrokenPager, PAGE, "Alertmanager accepts the alert, but pages no one"),
     (Cause::FailedResolve, OPEN, "The pager fails during a page or its resolve"),
     (Cause::LostLog, OPEN, "Alertmanager loses its notification log"),
@@ -53,11 +54,16 @@ const CAUSES: [(Cause, &[Harm], &str); 20] = [
     (Cause::LostSilence, &[Harm::NeedlessPage], "A killed Alertmanager loses its newest silences"),
     (Cause::CollectedTimeout, OPEN, "Alertmanager is reloaded just after an alert has timed out"),
     (Cause::MutedResolve, OPEN, "The alert ends while Alertmanager mutes it"),
-    (Cause::TocsinDown, PAGE, "tocsin is down, or rejects the pushes"),
+    (
+        Cause::TocsinDown,
+        &[Harm::LostPage, Harm::LatePage, Harm::FalseResolve],
+        "tocsin is down, or rejects the pushes",
+    ),
     (Cause::OutlastedValidity, &[Harm::FalseResolve], "A rule engine's pushes stop for 19m"),
     (Cause::ShortWithBackup, PAGE, "The alert is too short"),
-    (Cause::BetweenFlushes, PAGE, "An alert starts and ends between two flushes"),
+    (Cause::BetweenFlushes, &[Harm::LostPage], "An alert starts and ends between two flushes"),
     (Cause::UnseenFreeze, PAGE, "A freeze of Alertmanager goes unnoticed"),
+    (Cause::UnseenRestart, PAGE, "Alertmanager restarts while tocsin cannot read its status"),
     (Cause::HiddenStartDelay, PAGE, "Alertmanager's start delay is over 2m"),
     (Cause::ShiftedMute, PAGE, "An outage shifts an alert"),
     (Cause::GraceMutes, PAGE, "The grace keeps an inhibitor firing"),
@@ -111,6 +117,11 @@ impl Cause {
     fn may_spare_direct_pushes(self, story: &Story<'_>, firing: &Range<u64>) -> bool {
         match self {
             Self::TocsinDown | Self::ShiftedMute | Self::GraceMutes | Self::LateInhibitor => true,
+            // The refill of a restarted Alertmanager starts the flushes of a group.
+            Self::BetweenFlushes => {
+                let from = firing.start.saturating_sub(story.recovery());
+                story.faults(from, firing.start).any(|it| it.disturbance.restarts_alertmanager())
+            }
             Self::BrokenPager => {
                 delays_into_broken_pager(story, firing) || is_broken_throughout(story, firing)
             }
@@ -130,16 +141,29 @@ impl Cause {
                     && crashes(story, 0, at).next().is_some()
             }
             Self::CollectedTimeout => is_at_pager && times_out_before_reload(story, firing),
-            Self::MutedResolve => is_at_pager && story.group().any(|it| ends_muted(story, it)),
+            Self::MutedResolve => {
+                let may_differ =
+                    story.direct.is_open_at(at) || story.faults(0, at).next().is_some();
+                is_at_pager && may_differ && story.group().any(|it| ends_muted(story, it))
+            }
+            // The resolve is that of the previous firing.
+            Self::TocsinDown if harm == Harm::FalseResolve => {
+                let mut faults = story.faults(firing.start, firing.start);
+                story.firings[0].end < firing.start
+                    && faults.any(|it| {
+                        hides_pushes(it, story.source) && at <= it.period.end + story.recovery()
+                    })
+            }
             Self::TocsinDown => is_hidden_from_tocsin(story, firing),
             Self::OutlastedValidity => outlasts_validity(story, at),
             Self::ShortWithBackup => {
                 story.receiver == Receiver::Backup
-                    && fits_between_flushes(story, firing)
+                    && may_end_unreported(story, firing)
                     && meets_broken_pager(story, firing)
             }
             Self::BetweenFlushes => may_miss_flushes(story, firing),
             Self::UnseenFreeze => ends_in_unseen_freeze(story, firing),
+            Self::UnseenRestart => meets_unseen_restart(story, firing),
             Self::HiddenStartDelay => ends_in_hidden_start_delay(story, firing),
             Self::ShiftedMute => has_shifted_mute(story, firing),
             Self::GraceMutes => story.source.role == Role::Target && grace_may_mute(story),
@@ -153,7 +177,7 @@ impl Cause {
             }
             Self::FlakyLink => is_at_pager && has_flaky_link(story, at),
             Self::StaleFlush if harm == Harm::Reopened => {
-                is_at_pager && times_out_during_a_wait(story, at)
+                is_at_pager && closes_during_a_wait(story, at)
             }
             Self::StaleFlush => is_at_pager && arrives_during_a_wait(story, at),
             Self::OtherSender => is_at_pager && awaits_other_sender(story, at),
@@ -362,11 +386,12 @@ fn arrives_during_a_wait(story: &Story<'_>, at: u64) -> bool {
         && page.is_some_and(|it| wait.contains(&it.at))
 }
 
-/// Returns true if a peer has resolved a removed rule's alert between a replica's flush and its turn `at`.
-fn times_out_during_a_wait(story: &Story<'_>, at: u64) -> bool {
-    let wait = at.saturating_sub(story.script.setup.peer_wait())..at;
-    story.script.removal(story.source).is_some()
-        && story.received.closings().any(|it| wait.contains(&it.at))
+/// Returns true if a peer has resolved a late or timed-out alert between a replica's flush and its turn `at`.
+fn closes_during_a_wait(story: &Story<'_>, at: u64) -> bool {
+    let mut openings = story.received.openings().filter(|it| it.at == at);
+    openings.any(|opening| {
+        story.received.closings().any(|it| (opening.flushed_at..at).contains(&it.at))
+    })
 }
 
 /// Returns true if a freeze lasts from before a flush until after its end, and no request of
@@ -382,6 +407,24 @@ fn ends_in_unseen_freeze(story: &Story<'_>, firing: &Range<u64>) -> bool {
             && it.period.start <= firing.start + story.script.setup.group_interval
             && is_unseen(&it.period)
     })
+}
+
+/// Returns true if a short firing meets a restart that only the status would show.
+fn meets_unseen_restart(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let hides = |it: &Episode| it.disturbance.condition().is_some_and(Condition::fails_reads);
+    story.faults(firing.start, firing.end).any(|it| {
+        it.disturbance.restarts_alertmanager()
+            && firing.end <= it.period.end + story.recovery()
+            && story.faults(it.period.end, it.period.end).any(hides)
+    })
+}
+
+/// Returns true if the firing ends before the backup's deadline, and `PagesMissed` may lack the evidence.
+fn may_end_unreported(story: &Story<'_>, firing: &Range<u64>) -> bool {
+    let is_disturbed = story.faults(firing.start, firing.end + DEADLINE).any(|it| !is_pager(it));
+    let lacks_evidence = !story.script.setup.is_clustered || is_disturbed;
+    fits_between_flushes(story, firing)
+        || (lacks_evidence && firing.end - unmuted_at(story, firing).min(firing.end) < DEADLINE)
 }
 
 fn inhibitors<'a>(story: &Story<'a>) -> impl Iterator<Item = &'a Source> + use<'a> {
@@ -410,7 +453,8 @@ fn ends_muted(story: &Story<'_>, source: &Source) -> bool {
                     // tocsin cannot pass the inhibitor's resolve on while it is down.
                     let down =
                         story.faults(it.end, it.end).filter(|fault| hides_pushes(fault, inhibitor));
-                    let end = down.map(|it| it.period.end).fold(it.end, u64::max);
+                    let timeout = story.script.removal(inhibitor).map_or(0, |_| GRACE + VALIDITY);
+                    let end = down.map(|it| it.period.end).fold(it.end + timeout, u64::max);
                     it.start <= flush.end && flush.start <= end && it.start < story.script.ending
                 }),
             _ => false,
@@ -459,7 +503,9 @@ fn has_shifted_mute(story: &Story<'_>, firing: &Range<u64>) -> bool {
         faults.filter(|it| delays_alerts(it)).any(|fault| {
             let is_live =
                 own.start <= fault.period.end + story.recovery() && fault.period.end <= own.end;
-            let misses_end = hides_pushes(fault, it) && fault.period.contains(&own.end);
+            let is_down = it.is_rule() && fault.disturbance == Disturbance::RuleEngineRestart;
+            let misses_end =
+                (is_down || hides_pushes(fault, it)) && fault.period.contains(&own.end);
             is_live
                 || misses_end
                 || (is_open_ended

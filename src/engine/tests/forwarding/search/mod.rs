@@ -21,7 +21,6 @@ mod cases;
 mod cast;
 pub(super) mod checker;
 mod exemptions;
-mod known_faults;
 mod options;
 mod rule_engine;
 pub(super) mod run;

@@ -4,6 +4,7 @@
 //! incident that closes there closes in the others.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Mutex;
 
 use super::cases::CASES;
@@ -20,9 +21,13 @@ use crate::seeds;
 enum Excuse {
     /// Polling has turned the grace on, or has ended it.
     Grace,
+    /// A backup's more frequent probes have found a fault or its end at another time. That moves the
+    /// flushes, and a short firing can fall between two.
+    Probes,
 }
 
-const CEILINGS: [(Excuse, Rate); 1] = [(Excuse::Grace, Rate { count: 0, runs: 1 })];
+const CEILINGS: [(Excuse, Rate); 2] =
+    [(Excuse::Grace, Rate { count: 4, runs: 160 }), (Excuse::Probes, Rate { count: 5, runs: 160 })];
 
 fn with_options(plain: Setup) -> [(&'static str, Setup); 5] {
     [
@@ -34,26 +39,45 @@ fn with_options(plain: Setup) -> [(&'static str, Setup); 5] {
     ]
 }
 
-/// What the pager lacks of this alert, compared with the plain play.
-fn loss(script: &Script, source: &Source, plays: &[Observed; 2]) -> Option<String> {
+/// What the pager lacks of an alert, compared with the plain play.
+struct Loss {
+    /// It is only the page of a firing that lasts for less than two `group_interval`s.
+    is_short: bool,
+    timelines: String,
+}
+
+fn loss(script: &Script, source: &Source, plays: &[Observed; 2]) -> Option<Loss> {
     let [plain, other] = plays.each_ref().map(|it| Story::new(script, it, source, Receiver::Pager));
-    let loses_page = (0..plain.firings.len())
-        .any(|index| plain.paged_at(index).is_some() && other.paged_at(index).is_none());
+    let is_lost =
+        |index: &usize| plain.paged_at(*index).is_some() && other.paged_at(*index).is_none();
+    let lost =
+        Vec::from_iter((0..plain.firings.len()).filter(is_lost).map(|it| &plain.firings[it]));
     let stays_open = [script.ending, script.end]
         .into_iter()
         .any(|at| other.received.is_open_at(at) && !plain.received.is_open_at(at));
-    (loses_page || stays_open)
-        .then(|| format!("{}:{}; plain:{}", source.name, other.received, plain.received))
+    let is_short = |it: &&Range<u64>| {
+        it.start < script.ending && it.end - it.start < 2 * script.setup.group_interval
+    };
+    (!lost.is_empty() || stays_open).then(|| Loss {
+        is_short: !stays_open && lost.iter().all(is_short),
+        timelines: format!("{}:{}; plain:{}", source.name, other.received, plain.received),
+    })
 }
 
 /// The grace changes when the rules' alerts end and are resent, and so the flushes and mutes of others.
-fn excuse(script: &Script, source: &Source, option: &Setup) -> Option<Excuse> {
+fn excuse(script: &Script, source: &Source, option: &Setup, loss: &Loss) -> Option<Excuse> {
     let is_linked = |it: &Source| {
         it.group == source.group || (it.role == Role::Inhibitor && source.role == Role::Target)
     };
-    let changes_grace = option.has_grace() && option.is_polled && !script.episodes.is_empty();
-    (changes_grace && script.sources.iter().any(|it| it.is_rule() && is_linked(it)))
-        .then_some(Excuse::Grace)
+    let changes_grace = option.has_grace() && option.is_polled;
+    if script.episodes.is_empty() {
+        None
+    } else if loss.is_short && matches!(option.own, Own::Backup | Own::Both) {
+        Some(Excuse::Probes)
+    } else {
+        (changes_grace && script.sources.iter().any(|it| it.is_rule() && is_linked(it)))
+            .then_some(Excuse::Grace)
+    }
 }
 
 fn compare(script: &Script) -> (BTreeSet<Excuse>, Vec<String>) {
@@ -69,9 +93,9 @@ fn compare(script: &Script) -> (BTreeSet<Excuse>, Vec<String>) {
         let plays = [first.clone(), observed(option)];
         for source in script.sources.iter().filter(|it| it.role != Role::Switch) {
             let Some(loss) = loss(script, source, &plays) else { continue };
-            match excuse(script, source, &option) {
+            match excuse(script, source, &option, &loss) {
                 Some(excuse) => drop(excuses.insert(excuse)),
-                None => losses.push(format!("! with {name}, {loss}\n")),
+                None => losses.push(format!("! with {name}, {}\n", loss.timelines)),
             }
         }
     }

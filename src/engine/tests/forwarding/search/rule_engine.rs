@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::script::{Kind, Role, Script, Source, VALIDITY};
 use crate::engine::tests::sim::{START, secs};
 use crate::engine::tests::world::{Disturbance, MINUTE, PROMETHEUS, TWIN, alert};
-use crate::model::Alert;
+use crate::model::{Alert, LabelSet};
 use crate::remote::prometheus::RuleState;
 
 /// Prometheus resends at the first evaluation after a minute.
@@ -70,8 +70,8 @@ impl<'a> RuleEngine<'a> {
     }
 
     /// What a poll reads. `None` while it is down.
-    pub(super) fn rules(&self, second: u64) -> Option<Vec<(String, RuleState)>> {
-        let rule = |source: &Source| Some((source.alertname.clone(), self.state(source, second)?));
+    pub(super) fn rules(&self, second: u64) -> Option<Vec<(LabelSet, RuleState)>> {
+        let rule = |source: &Source| Some((source.labels(false), self.state(source, second)?));
         (!self.is_down(second)).then(|| self.script.sources.iter().filter_map(rule).collect())
     }
 

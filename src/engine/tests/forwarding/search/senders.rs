@@ -16,6 +16,8 @@ const DAY: u64 = 24 * 60 * MINUTE;
 pub(super) const REPEAT_INTERVAL: u64 = 2 * MINUTE;
 
 const HEALTHY_INTERVAL: u64 = 45;
+/// Its group has paged by then, so a success does not decide when that is flushed.
+const HEALTHY_FROM: u64 = 6 * MINUTE;
 
 /// The times in one push.
 #[derive(Clone, Copy)]
@@ -49,7 +51,8 @@ pub(super) fn push(script: &Script, source: &Source, second: u64) -> Option<Push
 
 /// The success that a healthy job in the group of `source` reports in this second.
 pub(super) fn success(script: &Script, source: &Source, second: u64) -> Option<(Source, Push)> {
-    let is_due = second.is_multiple_of(HEALTHY_INTERVAL) && second < script.pause_start();
+    let is_due = second.is_multiple_of(HEALTHY_INTERVAL)
+        && (HEALTHY_FROM..script.pause_start()).contains(&second);
     (source.has_healthy_job && is_due).then(|| {
         let (name, kind) = (HEALTHY.to_owned(), Kind::Shortened);
         let job = Source { alertname: name.clone(), name, kind, ..source.clone() };

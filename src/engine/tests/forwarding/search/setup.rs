@@ -187,7 +187,8 @@ impl Setup {
         for index in 0..world.alertmanagers.len() {
             let replica = &mut world.alertmanagers[index];
             (replica.flushes_at_once, replica.keeps_batch) = (true, true);
-            (replica.has_metrics, replica.hides_start_delay) = (true, self.hides_start_delay);
+            replica.has_metrics = true;
+            replica.version = (0, if self.hides_start_delay { 32 } else { 33 });
             replica.hide_empty_group_by();
             replica.collect_first_at(START + secs(self.maintenance_at));
             (replica.is_clustered, replica.skew) = (self.is_clustered, self.skew);

@@ -4,10 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cases::CASES;
 use super::checker::{check, repeats};
 use super::exemptions::{Cause, cause_of};
-use super::known_faults::{Fault, fault_of};
 use super::run::Observed;
 use super::script::Script;
 use crate::engine::tests::simulation::ceilings::{Rate, Violations};
@@ -16,13 +14,33 @@ use crate::engine::tests::simulation::ceilings::{Rate, Violations};
 enum Tolerated {
     /// A run in which this exemption has excused a harm.
     Excused(Cause),
-    Expected(Fault),
     Repeat,
     ReopenedIncident,
 }
 
-/// The counts of `long_search`.
-const CEILINGS: &[(Tolerated, u32)] = &[];
+const MEASURED_RUNS: u32 = 10_063;
+/// The counts of so many random cases. A cause that is missing has excused nothing in those.
+const CEILINGS: &[(Tolerated, u32)] = &[
+    (Tolerated::Excused(Cause::BrokenPager), 358),
+    (Tolerated::Excused(Cause::FailedResolve), 7),
+    (Tolerated::Excused(Cause::LostLog), 25),
+    (Tolerated::Excused(Cause::LostSilence), 11),
+    (Tolerated::Excused(Cause::CollectedTimeout), 4),
+    (Tolerated::Excused(Cause::MutedResolve), 90),
+    (Tolerated::Excused(Cause::TocsinDown), 235),
+    (Tolerated::Excused(Cause::OutlastedValidity), 180),
+    (Tolerated::Excused(Cause::ShortWithBackup), 20),
+    (Tolerated::Excused(Cause::BetweenFlushes), 14),
+    (Tolerated::Excused(Cause::UnseenFreeze), 2),
+    (Tolerated::Excused(Cause::UnseenRestart), 2),
+    (Tolerated::Excused(Cause::HiddenStartDelay), 8),
+    (Tolerated::Excused(Cause::ShiftedMute), 38),
+    (Tolerated::Excused(Cause::OtherSender), 2),
+    (Tolerated::Excused(Cause::StaleFlush), 22),
+    (Tolerated::Excused(Cause::FlakyLink), 6),
+    (Tolerated::Repeat, 5000),
+    (Tolerated::ReopenedIncident, 5774),
+];
 
 #[derive(Default)]
 pub(super) struct Tally {
@@ -40,8 +58,7 @@ impl Tally {
 
         let (mut causes, mut lines) = (BTreeSet::new(), Vec::new());
         for finding in &check(script, observed) {
-            let expected = || fault_of(finding).map(Tolerated::Expected);
-            match cause_of(finding).map(Tolerated::Excused).or_else(expected) {
+            match cause_of(finding).map(Tolerated::Excused) {
                 Some(cause) => drop(causes.insert(cause)),
                 None => lines.push(format!("! {finding}\n")),
             }
@@ -70,7 +87,7 @@ impl Tally {
 
     pub(super) fn assert_clean(&self) {
         self.failures.values().for_each(|failure| println!("{failure}"));
-        let rate = |count| Rate { count, runs: CASES as u32 };
+        let rate = |count| Rate { count, runs: MEASURED_RUNS };
         let ceilings = Vec::from_iter(CEILINGS.iter().map(|(kind, count)| (*kind, rate(*count))));
         self.tolerated.assert_within(&ceilings);
 

@@ -53,10 +53,8 @@ fn plant(harm: Harm, story: &Story<'_>, played: &mut Played) -> Option<()> {
         (Harm::NeedlessLateAlert, _) if script.episodes.iter().all(|it| it.replica.is_some()) => {
             played.sent_late.insert(name);
         }
-        (Harm::LackingAtReplica, _) if source.kind == Kind::Job => {
-            drop(played.lacking.insert(name))
-        }
-        (Harm::Lingering, _) => drop(played.lingering.insert(name)),
+        (Harm::LackingAtReplica, _) if source.kind == Kind::Job => _ = played.lacking.insert(name),
+        (Harm::Lingering, _) => _ = played.lingering.insert(name),
         (Harm::NeedlessBackupPage, _) if script.setup.own == Own::Backup => {
             let page = |at, fires| Message { group: name.clone(), ..message(source, at, fires) };
             played
@@ -165,10 +163,16 @@ fn with_faults_it_catches_each_kind_and_most_harms() {
             && it.period.end - it.period.start > 2 * VALIDITY
     };
     let is_removal = |it: &Episode| it.disturbance == Disturbance::RemovedRules;
+    let removes_firing = |script: &Script| {
+        let was_firing = |it| script.removal(it).is_some_and(|at| it.firing_at(at.start).is_some());
+        script.sources.iter().any(was_firing)
+    };
     let is_early = |it: &Episode| breaks_pager_for_long(it) && it.period.start < 7 * MINUTE;
     let chosen = singles(1, |it| has_only(it, &is_death) && it.setup.recipe != Recipe::Pair)
         .chain(singles(2, |it| {
-            has_only(it, &is_removal) && it.setup.recipe == Recipe::PolledOnlyPath
+            has_only(it, &is_removal)
+                && removes_firing(it)
+                && it.setup.recipe == Recipe::PolledOnlyPath
         }))
         .chain(singles(2, |it| has_only(it, &is_early) && it.setup.own == Own::Backup));
 

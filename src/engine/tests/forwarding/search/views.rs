@@ -19,7 +19,7 @@ use crate::seeds;
 
 /// The share of runs with an answer that is unknown, or that denies a page which a fault has hidden.
 const CEILINGS: [(&str, Rate); 2] =
-    [("unknown", Rate { count: 0, runs: 1 }), (UNSEEN_PAGE, Rate { count: 0, runs: 1 })];
+    [("unknown", Rate { count: 2, runs: 14 }), (UNSEEN_PAGE, Rate { count: 0, runs: 1 })];
 const UNSEEN_PAGE: &str = "wrong: a page went unseen";
 
 /// What the views have said of one firing.

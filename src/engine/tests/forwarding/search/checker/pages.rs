@@ -83,7 +83,11 @@ impl Story<'_> {
     fn deadline(&self, start: u64, due: Notice) -> u64 {
         let setup = &self.script.setup;
         if self.script.episodes.is_empty() || start >= self.script.ending {
-            return due.at + setup.peer_wait() + STEP;
+            // Alertmanager's start delay moves its flushes against those of the local routes.
+            let is_shifted = self.receiver == Receiver::Local && setup.start_delay > 0;
+            return due.at
+                + setup.peer_wait()
+                + if is_shifted { setup.group_interval } else { STEP };
         }
 
         // A late inhibitor waits for its live targets, and the late ones wait for it.
@@ -128,8 +132,11 @@ impl Story<'_> {
                 self.faults(firing.start.saturating_sub(self.recovery()), page.at).next().is_some()
                     && !matches!(self.source.role, Role::Silenced { until } if until > page.at)
                     && !self.is_knowingly_sent_late();
-            // A firing that began as its rule was removed was never pushed.
-            let is_own = *firing == self.firings[index] && !firing.is_empty();
+            // A removed rule's alert fires until it times out, however short its firing was.
+            let is_cut = self.script.removal(self.source).is_some_and(|it| it.start == firing.end);
+            let is_muted = matches!(self.source.role, Role::Silenced { until } if until > page.at);
+            let is_own =
+                *firing == self.firings[index] && !firing.is_empty() && (is_muted || !is_cut);
             (is_own && self.cannot_page(firing) && !is_in_doubt)
                 .then_some((Harm::NeedlessPage, page.at))
         })

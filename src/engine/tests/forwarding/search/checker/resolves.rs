@@ -27,7 +27,7 @@ impl Story<'_> {
         notices.closings().filter_map(|closing| {
             let firing = self.firing_before(closing.flushed_at);
             // Alertmanager's clock may be ahead.
-            let is_early = firing.start < closing.flushed_at && closing.flushed_at + 1 < firing.end;
+            let is_early = firing.start < closing.flushed_at && closing.at + 1 < firing.end;
             (is_early && !self.is_unreported(firing, closing.flushed_at))
                 .then_some((closing, firing))
         })
