@@ -196,6 +196,7 @@ fn a_firing_that_a_peer_has_accepted_waits_for_its_resend() {
 fn a_missed_resolve_waits_for_the_resends_or_for_15_minutes() {
     for is_resent in [true, false] {
         let mut world = beside_prometheus(1);
+        world.without_late_delivery();
         push(&mut world, &["rule", "ended"]);
         world.run_to_second(30);
         world.kill_alertmanagers();
