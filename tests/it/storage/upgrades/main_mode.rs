@@ -62,7 +62,11 @@ impl Upgraded {
             "failing" | "counters" => "--delivery.pagers=webhook,pagerduty",
             _ => "--delivery.must-page=severity=\"critical\"",
         };
+        // Once that fixture's alert has timed out, its renewal is a short firing at a restarted
+        // Alertmanager. Late delivery would hold its resolve for 6m.
+        let late_max_age = if fixture.scenario == "silent" { "0s" } else { "1d" };
         let builder = TocsinBuilder::new(&config(&receiver))
+            .flag(format!("--alertmanager.late-max-age={late_max_age}"))
             .flag(format!("--prometheus.url=http://{PROMETHEUS}"))
             .flag(format!("--prometheus.poll-interval={poll_interval}"))
             .flag(what_pages)
