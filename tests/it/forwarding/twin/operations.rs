@@ -136,6 +136,11 @@ pub(super) async fn roll_everything(twin: &mut Twin) {
     twin.site.prometheus.write_config(&twin.prometheus_yml(&twin.site.alertmanagers[0].address()));
     twin.site.prometheus.start_again().await;
     twin.expect("Waiting", "+").await;
+
+    // Prometheus has begun each firing anew. tocsin cannot tell whether the new Alertmanager has had
+    // those in time, so it would repeat one that ended before its own copy's flush.
+    twin.wait_until_discovered().await;
+    twin.wait_minutes(2.0).await;
 }
 
 /// tocsin is suspended for longer than alerts are valid.

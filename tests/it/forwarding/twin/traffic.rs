@@ -98,6 +98,13 @@ impl Twin {
         }
     }
 
+    /// Waits until tocsin has found the Alertmanager's present address.
+    pub(super) async fn wait_until_discovered(&self) {
+        if self.has_tocsin {
+            wait_until_listed(&self.site.tocsin, &self.site.alertmanagers[0].address()).await;
+        }
+    }
+
     /// Adds a second replica to Prometheus's list, and waits for tocsin's next poll.
     pub(super) async fn list_pair(&self, replica: &str) {
         let config = self.prometheus_yml(&self.site.alertmanagers[0].address());
