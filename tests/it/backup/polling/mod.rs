@@ -17,7 +17,7 @@ const POLL_INTERVAL: &str = "--prometheus.poll-interval=250ms";
 const RESEND_DELAY: &str = "--rules.alert.resend-delay=1s";
 const SILENT_AFTER: Duration = Duration::from_secs(12);
 
-/// It must page, and never fires.
+/// It would page, and never fires.
 const IDLE: &str = "{alert: Idle, expr: 'vector(1) > 2', labels: {severity: critical}}";
 /// It always fires, and pages no one.
 const NOISY: &str = "{alert: Noisy, expr: vector(1), labels: {severity: warning}}";

@@ -2,11 +2,13 @@
 
 use serde_json::json;
 
-use super::{MUST_PAGE, flags, listed_site, paging, rules, start_site, start_tocsin};
+use super::{flags, listed_site, paging, rules, start_site, start_tocsin};
 use crate::harness::{
     FALLBACK_AFTER, MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, ok,
     pages, prove, wait_for_check, wait_for_finding, wait_for_pages,
 };
+
+const MUST_PAGE: &[&str] = &["--delivery.pagers=webhook", "--delivery.must-page=severity=critical"];
 
 #[tokio::test]
 #[ignore = "needs real peers"]
@@ -22,9 +24,7 @@ async fn each_broken_link_is_named() {
         ("--delivery.local=shadow", "NOT PROTECTED  Mode", "a shadow sends no notifications"),
     ] {
         site.tocsin.stop().await;
-        let mut all = flags(&prometheus, &[flag]);
-        // tocsin does not start with both.
-        all.retain(|other| flag != "--delivery.confirm=false" || other != MUST_PAGE);
+        let all = flags(&prometheus, &[flag]);
         site.start_tocsin(&paging(&site.sink, "/fallback"), &all).await;
         wait_for_check(&site.tocsin, 1, &[link, cause]).await;
     }
@@ -34,7 +34,7 @@ async fn each_broken_link_is_named() {
 #[tokio::test]
 #[ignore = "needs real peers"]
 async fn a_receiver_must_deliver_with_its_present_settings() {
-    let site = listed_site(&[]).await;
+    let site = listed_site(MUST_PAGE).await;
     prove(&site.tocsin).await;
     let usual = paging(&site.sink, "/fallback");
     let reload = async |config: String| {
@@ -92,7 +92,7 @@ async fn the_audit_finds_a_rule_that_alertmanager_routes_to_no_pager() {
     site.prometheus.set_rules(&rules(false).replace("rules: [", routed)).await;
     let api = site.alertmanagers[0].api();
     assert_eq!(api.reload().await.0, 200);
-    start_tocsin(&mut site, &[]).await;
+    start_tocsin(&mut site, MUST_PAGE).await;
     site.list_all();
     prove(&site.tocsin).await;
     let warning =
@@ -132,8 +132,9 @@ async fn assert_only_own_alerts_page(tocsin: &Tocsin, sink: &Sink) {
     wait_for_pages(sink, "/fallback", &["+ExpectedAlertMissing"]).await;
 }
 
-async fn start_following(prometheus: &str, sink: &Sink) -> Tocsin {
+async fn start_following(prometheus: &str, sink: &Sink, more: &[&str]) -> Tocsin {
     let changed = ["--delivery.fallback-after=1s", "--prometheus.poll-interval=50ms"];
+    let changed = [&changed[..], more].concat();
     let builder = TocsinBuilder::new(&paging(sink, "/fallback"));
     flags(prometheus, &changed).into_iter().fold(builder, TocsinBuilder::flag).start().await
 }
@@ -141,7 +142,7 @@ async fn start_following(prometheus: &str, sink: &Sink) -> Tocsin {
 #[tokio::test]
 async fn a_wrong_url_pages_no_one() {
     let sink = Sink::start().await;
-    let tocsin = start_following(&free_addr().to_string(), &sink).await;
+    let tocsin = start_following(&free_addr().to_string(), &sink, &[]).await;
     fire(&tocsin, "DiskFull").await;
     wait_for_check(&tocsin, 1, &["✗ Prometheus", "connection refused", "--prometheus.url"]).await;
     assert_only_own_alerts_page(&tocsin, &sink).await;
@@ -172,7 +173,7 @@ async fn an_alertmanager_that_needs_credentials_pages_no_one_until_it_is_down() 
     let alertmanager = MockServer::start(|_request| (401, Vec::new(), String::new())).await;
     let prometheus = mock_prometheus(alertmanager.address(), "{}".to_owned()).await;
     let sink = Sink::start().await;
-    let tocsin = start_following(&prometheus.address(), &sink).await;
+    let tocsin = start_following(&prometheus.address(), &sink, &[]).await;
     fire(&tocsin, "DiskFull").await;
     wait_for_check(&tocsin, 1, &["✗ Alertmanagers", "401", "Pass a prometheus.yml"]).await;
     assert_only_own_alerts_page(&tocsin, &sink).await;
@@ -198,7 +199,7 @@ async fn rules_that_only_look_as_if_they_page_are_named() {
     let rules = json!({ "data": { "groups": [{ "rules": rules }] } }).to_string();
     let prometheus = mock_prometheus(free_addr().to_string(), rules).await;
     let sink = Sink::start().await;
-    let tocsin = start_following(&prometheus.address(), &sink).await;
+    let tocsin = start_following(&prometheus.address(), &sink, MUST_PAGE).await;
     let lines = ["! Coverage", "configs drop Hidden\n", "from paging: Typo\n"];
     wait_for_check(&tocsin, 1, &lines).await;
     wait_for_finding(&tocsin, "1 of 3 rules").await;

@@ -14,13 +14,13 @@ mod truth;
 mod verdicts;
 
 pub(crate) use self::mistakes::mock_prometheus;
-use crate::harness::{Alertmanager, Release, Sink, Site, cluster_flags, sidecar_flags};
+pub(crate) use crate::harness::sidecar_flags as flags;
+use crate::harness::{Alertmanager, Release, Sink, Site, cluster_flags};
 
 /// Alerts are valid for four times the delay, which a busy machine must not exceed.
 const RESEND_DELAY: &str = "--rules.alert.resend-delay=3s";
-const MUST_PAGE: &str = "--delivery.must-page=severity=\"critical\"";
 
-/// `Watchdog` always fires. `DiskFull` must page, and fires if `is_firing`.
+/// `Watchdog` always fires. `DiskFull` pages, and fires if `is_firing`.
 fn rules(is_firing: bool) -> String {
     format!(
         "groups: [{{name: all, rules: [{{alert: Watchdog, expr: vector(1)}}, \
@@ -42,15 +42,6 @@ receivers: [{{name: none}}, {{name: pager, webhook_configs: [{{url: 'http://{}{p
 ",
         sink.address()
     )
-}
-
-/// The [`sidecar_flags`] with [`MUST_PAGE`], unless `changed` replaces it.
-pub(crate) fn flags(prometheus: &str, changed: &[&str]) -> Vec<String> {
-    let mut flags = sidecar_flags(prometheus, changed);
-    if !changed.iter().any(|flag| flag.starts_with("--delivery.must-page=")) {
-        flags.push(MUST_PAGE.to_owned());
-    }
-    flags
 }
 
 pub(crate) async fn start_alertmanager(sink: &Sink, flags: &[String]) -> Alertmanager {
