@@ -12,7 +12,7 @@ use super::receivers::{RoutedIntegration, routed};
 use super::senders::{SeenSenders, Senders, jobs};
 use super::settings::SettingsHasher;
 use super::verdict::Finding;
-use super::{rule_engine, setup, storage};
+use super::{reloads, rule_engine, setup, storage};
 use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::daemon::backup::prometheus::{Observation, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
@@ -226,15 +226,20 @@ impl Facts {
 
         self.observed.alertmanagers.extend(setup::missing_discovery_files(&self.prepared.config));
 
+        self.observed.configuration.extend(reloads::unloaded_file(options));
+
         if !self.notifies() {
             return;
         }
         let hasher = SettingsHasher::new(&self.prepared.config);
-        for integration in routed(&self.prepared) {
-            let id = integration.id().clone();
-            let is_local = self.prepared.config.root_of(&id.receiver) != 0;
+        let built = routed(&self.prepared).map(|integration| RoutedIntegration {
+            id: integration.id().clone(),
+            settings: hasher.hash(integration),
+        });
+        for integration in built.chain(reloads::held_integrations(&self.prepared)) {
+            let is_local = self.prepared.config.root_of(&integration.id.receiver) != 0;
             let list = if is_local { &mut self.local_integrations } else { &mut self.integrations };
-            list.push(RoutedIntegration { id, settings: hasher.hash(integration) });
+            list.push(integration);
         }
     }
 

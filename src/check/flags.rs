@@ -3,6 +3,7 @@
 //! Compose and Kubernetes keep quotes that a shell would remove. Such a command line still
 //! starts, because a tocsin that does not start protects no page.
 
+use super::verdict::Finding;
 use crate::daemon::Options;
 use crate::model::{MatcherMistake, Matchers, SilenceMatcher};
 
@@ -12,6 +13,16 @@ const QUOTES: [char; 2] = ['\'', '"'];
 /// `--delivery.pagers` do not, because a forwarder uses them too.
 pub(super) fn expect_protection(options: &Options) -> bool {
     !options.must_page.is_empty()
+}
+
+/// Without named pagers, any integration counts as one, so an alert that goes to chat would pass.
+pub(super) fn must_page_without_pagers(options: &Options) -> Option<Finding> {
+    (!options.must_page.is_empty() && options.pagers.is_none()).then(|| {
+        Finding::failed(
+            "--delivery.must-page needs --delivery.pagers",
+            "Name the integrations that wake a person, and restart tocsin.",
+        )
+    })
 }
 
 /// Each mistake, with its flag and the fix.

@@ -23,6 +23,7 @@ mod path;
 mod protection_lost;
 mod pushes;
 mod receivers;
+mod reloads;
 mod routes;
 mod rule_engine;
 mod senders;

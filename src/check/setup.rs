@@ -7,8 +7,8 @@ use std::path::Path;
 
 use super::facts::backup_of;
 use super::verdict::{Finding, count};
-use super::{common, flags};
-use crate::config::{ClientAuth, Config, ConfigError, FileRole, PrometheusConfig, WebConfig, glob};
+use super::{common, flags, reloads};
+use crate::config::{ClientAuth, Config, FileRole, PrometheusConfig, WebConfig, glob};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
 use crate::forward::QueueView;
@@ -27,19 +27,14 @@ pub(super) fn mode(prepared: &PreparedDelivery) -> Vec<Finding> {
 }
 
 pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut findings = reloads::findings(&daemon.reloader.status());
+    // No such mistake keeps a plain forwarder from forwarding.
+    let has_receivers = daemon.prepared.borrow().plan.is_some();
+    let finding = if has_receivers { Finding::failed } else { Finding::warning };
     for mistake in flags::mistakes(options) {
-        findings.push(Finding::failed(mistake, "Correct the flag, and restart tocsin."));
+        findings.push(finding(mistake, "Correct the flag, and restart tocsin."));
     }
-    if let Some(error) = &daemon.reloader.status().last_error {
-        let message = if matches!(error, ConfigError::UnknownTenant(_)) {
-            "the last reload failed, and after a restart an entry's alerts would wait for its tenant"
-        } else {
-            "the last reload failed, so tocsin would not start with the present files"
-        };
-        let errors = error.to_string().replace('\n', "; ");
-        findings.push(Finding::warning(message, &format!("Correct this error: {errors}")));
-    }
+    findings.extend(flags::must_page_without_pagers(options));
     if !options.fallback_on.is_empty() && backup_of(&daemon.prepared.borrow()).is_none() {
         let fix = "Pass a fallback.yml with a backup in --config.file, or remove the flag.";
         findings.push(Finding::warning("--delivery.fallback-on has no backup to page", fix));

@@ -108,7 +108,7 @@ impl CheckTask {
             gauge: gauges.with_label_values(&[is_expected.to_string()]),
             untested: Instruments(registry).gauge(
                 "tocsin_backup_untested",
-                "1 for up to a day while `tocsin check` fails only because a changed backup is untested.",
+                "1 for up to a day while `tocsin check` fails only for an untested change of the backup or a failed reload.",
             )?,
             risks: Instruments(registry).gauges(
                 "tocsin_pages_at_risk",

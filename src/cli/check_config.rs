@@ -2,40 +2,44 @@
 //! except that it lists every error with its position.
 
 use std::io::IsTerminal as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::bail;
-use clap::Args;
+use clap::{Arg, Args};
 
+use super::with_causes;
 use crate::config::{
-    AlertmanagerFile, ConfigError, FileKind, PrometheusConfig, TocsinFile, WarningCode,
+    AlertmanagerFile, ConfigError, FileKind, LoneFile, PrometheusConfig, TocsinFile, WarningCode,
 };
-use crate::daemon::{self, CheckedConfig, ESCALATION_IN_BACKUP, Features, Options, matcher_mode};
-use crate::model::MatcherMode;
+use crate::daemon::flags::Flags;
+use crate::daemon::{self, CheckedConfig, ESCALATION_IN_BACKUP, Options};
+
+/// These flags only say how to read a file, so they do not make several files one configuration.
+const SYNTAX_FLAGS: [&str; 2] = ["config.expand-env", "enable-feature"];
 
 #[derive(Debug, Args)]
+#[command(mut_args = hide_server_flag)]
 pub(super) struct CheckConfig {
-    /// Files to check, each a prometheus.yml, an alertmanager.yml or a tocsin.yml. With a
-    /// tocsin.yml they are checked together. Default: standard input.
+    /// Files to check, as if each were a --config.file. With a tocsin.yml or a flag of the server,
+    /// they are checked together. A discovery file or a web configuration is checked alone.
+    /// Default: standard input.
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// File with local routes. The other files are checked together with it.
-    #[arg(long = "delivery.local-routes", value_name = "FILE", requires = "files")]
-    local_routes: Option<PathBuf>,
-    /// Replace `${NAME}` in configuration values with that environment variable.
-    #[arg(long = "config.expand-env")]
-    expand_env: bool,
-    /// Syntax of matchers and label names: classic-mode or utf8-strict-mode.
-    #[arg(long = "enable-feature", value_name = "FEATURES", default_value = "",
-        value_parser = matcher_mode)]
-    mode: MatcherMode,
     /// Check the files together, also look for surprising settings, and exit 1 on any warning.
     #[arg(long)]
     lint: bool,
     /// Do not report warnings with this code, such as unused-receiver. Repeatable.
     #[arg(long = "lint-ignore", value_name = "CODE", value_delimiter = ',')]
     ignored: Vec<WarningCode>,
+    #[command(flatten)]
+    _server: Options,
+}
+
+/// `tocsin --help` lists the server's flags. Only they have a heading.
+fn hide_server_flag(flag: Arg) -> Arg {
+    let is_server_flag = flag.get_help_heading().is_some();
+    flag.hide(is_server_flag)
 }
 
 /// What follows the names of the checked files in the output.
@@ -45,10 +49,18 @@ struct Report {
     warnings: usize,
 }
 
+impl Report {
+    fn failed(error: &anyhow::Error) -> Self {
+        Self { text: format!("  FAILED: {}\n", render_error(error)), is_valid: false, warnings: 0 }
+    }
+}
+
 impl CheckConfig {
-    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
-        let mut files = std::mem::take(&mut self.files);
-        if files.is_empty() {
+    /// `flags` are the server's flags on the command line.
+    pub(super) fn run(&self, flags: &Flags) -> anyhow::Result<ExitCode> {
+        let has_setup = flags.names().any(|name| !SYNTAX_FLAGS.contains(&name));
+        let mut files = self.files.clone();
+        if files.is_empty() && !has_setup {
             if std::io::stdin().is_terminal() {
                 bail!("no configuration to check: pass a file, or pipe one to standard input");
             }
@@ -59,20 +71,34 @@ impl CheckConfig {
         }
 
         let (mut failed, mut warnings) = (0, 0);
+        let mut show = |files: &[PathBuf], report: Report| {
+            let names = Vec::from_iter(files.iter().map(|file| format!(" '{}'", file.display())));
+            println!("Checking{}{}", names.join(","), report.text);
+            failed += if report.is_valid { 0 } else { files.len().max(1) };
+            warnings += report.warnings;
+        };
+
+        files.retain(|file| {
+            let Some(kind) = LoneFile::of_file(file) else { return true };
+            show(std::slice::from_ref(file), check_alone(file, kind));
+            false
+        });
+
         // A `tocsin.yml` extends the other files.
         let is_tocsin = |file: &PathBuf| FileKind::of_file(file) == Some(FileKind::Tocsin);
-        let is_one_config = self.lint || self.local_routes.is_some() || files.iter().any(is_tocsin);
-        for files in files.chunks(if is_one_config { files.len() } else { 1 }) {
-            let names: Vec<_> = files
-                .iter()
-                .chain(&self.local_routes)
-                .map(|file| format!("'{}'", file.display()))
-                .collect();
-            print!("Checking {}", names.join(", "));
-            let report = self.check(files);
-            println!("{}", report.text);
-            failed += if report.is_valid { 0 } else { files.len() };
-            warnings += report.warnings;
+        let is_one_config =
+            has_setup || (self.lint && !files.is_empty()) || files.iter().any(is_tocsin);
+        let configs = if is_one_config { vec![&files[..]] } else { files.chunks(1).collect() };
+        for files in configs {
+            let command_line = flags.clone().with_config_files(files);
+            let given = command_line.config_files();
+            match Options::from_command_line(command_line) {
+                Ok(options) => {
+                    let all = options.config_files.iter().chain(&options.local_routes);
+                    show(&Vec::from_iter(all.cloned()), self.check(options));
+                }
+                Err(error) => show(&given, Report::failed(&error)),
+            }
         }
 
         if failed > 0 {
@@ -84,23 +110,11 @@ impl CheckConfig {
         Ok(ExitCode::SUCCESS)
     }
 
-    fn check(&self, files: &[PathBuf]) -> Report {
-        let features = Features { matcher_mode: self.mode, ..Features::default() };
-        let options = Options {
-            config_files: files.to_vec(),
-            local_routes: self.local_routes.clone(),
-            features,
-            expand_env: self.expand_env,
-            skips_service_account: self.ignored.contains(&WarningCode::MissingFile),
-            ..Options::default()
-        };
-
+    fn check(&self, mut options: Options) -> Report {
+        options.skips_service_account = self.ignored.contains(&WarningCode::MissingFile);
         let CheckedConfig { config, mut warnings } = match daemon::check(&options) {
             Ok(checked) => checked,
-            Err(error) => {
-                let text = format!("  FAILED: {}\n", render_error(&error));
-                return Report { text, is_valid: false, warnings: 0 };
-            }
+            Err(error) => return Report::failed(&error),
         };
 
         if self.lint {
@@ -116,10 +130,9 @@ impl CheckConfig {
         text.extend(config.prometheus.as_deref().map(prometheus_summary));
         text.extend(config.roots().map(alertmanager_summary));
         text.extend(
-            config
-                .tocsin
-                .as_deref()
-                .map(|file| tocsin_summary(file, config.forwards() && self.local_routes.is_none())),
+            config.tocsin.as_deref().map(|file| {
+                tocsin_summary(file, config.forwards() && options.local_routes.is_none())
+            }),
         );
         text.extend(warnings.iter().map(|warning| format!(" - warning: {warning}\n")));
         if config.alertmanager.as_ref().is_some_and(|file| !file.templates.is_empty()) {
@@ -129,11 +142,18 @@ impl CheckConfig {
     }
 }
 
+fn check_alone(file: &Path, kind: LoneFile) -> Report {
+    match daemon::check_alone(file, kind) {
+        Ok(()) => Report { text: "  SUCCESS\n".to_owned(), is_valid: true, warnings: 0 },
+        Err(error) => Report::failed(&error),
+    }
+}
+
 /// Formats one error per line, or with source excerpts on a terminal.
 fn render_error(error: &anyhow::Error) -> String {
     match error.downcast_ref::<ConfigError>() {
         Some(error) if std::io::stdout().is_terminal() => format!("\n{}", error.render(true)),
-        _ => error.to_string(),
+        _ => with_causes(error),
     }
 }
 
@@ -183,16 +203,14 @@ mod tests {
         std::fs::write(directory.path().join("good.tmpl"), "{{ define \"mine\" }}x{{ end }}")
             .unwrap();
         std::fs::write(directory.path().join("bad.tmpl"), "{{ if }}").unwrap();
-        let mode = MatcherMode::Fallback;
         let command = CheckConfig {
             files: Vec::new(),
-            local_routes: None,
-            expand_env: false,
-            mode,
             lint: false,
             ignored: Vec::new(),
+            _server: Options::default(),
         };
-        let Report { text, is_valid, .. } = command.check(&[file]);
+        let options = Options { config_files: vec![file], ..Options::default() };
+        let Report { text, is_valid, .. } = command.check(options);
         (text.replace(&format!("{}/", directory.path().display()), ""), is_valid)
     }
 

@@ -38,7 +38,7 @@ Commands:
   silence       List, add and expire silences
   history       List past notifications
   report        Summarize the pages for an on-call review
-  check-config  Validate configuration files
+  check-config  Validate configuration files and flags
 
 Web UI: http://localhost:9095/. More: `tocsin help COMMAND`, `tocsin --help`.
 ";

@@ -91,16 +91,12 @@ pub(super) fn unknown_flag(arguments: &[OsString], error: &clap::Error) -> Optio
     let flag = error.get(ContextKind::InvalidArg)?.to_string();
     let command = arguments.get(1)?.to_str()?;
 
-    let hint = if command == "check-config" && flag == "--config.file" {
-        "Pass the file alone: `tocsin check-config FILE`.".to_owned()
-    } else {
-        // `query` is the default subcommand, which normalising has added.
-        let mut words = arguments.iter().skip(2).filter_map(|word| word.to_str());
-        let word = words.find(|word| !word.starts_with('-') && *word != "query")?;
-        if SYNONYMS.iter().any(|(known, _)| known.split_once(' ') == Some((command, word))) {
-            return None;
-        }
-        subcommand_hint(command, &[word.to_owned()])?
-    };
+    // `query` is the default subcommand, which normalising has added.
+    let mut words = arguments.iter().skip(2).filter_map(|word| word.to_str());
+    let word = words.find(|word| !word.starts_with('-') && *word != "query")?;
+    if SYNONYMS.iter().any(|(known, _)| known.split_once(' ') == Some((command, word))) {
+        return None;
+    }
+    let hint = subcommand_hint(command, &[word.to_owned()])?;
     Some(format!("unexpected argument '{flag}' found. {hint}\n"))
 }

@@ -54,6 +54,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use self::alert_on_failure::AlertOnFailure;
+use crate::daemon::flags::Flags;
 use crate::daemon::{self, Options};
 use crate::model::printable;
 use crate::server;
@@ -95,9 +96,16 @@ enum Command {
         "tocsin check --tocsin.url=unix:tocsin.sock",
     ]))]
     Check(check::Check),
-    /// Validate configuration files exactly as startup and reload do.
-    #[command(after_help = help::examples(&["tocsin check-config --lint fallback.yml"]))]
-    CheckConfig(check_config::CheckConfig),
+    /// Validate configuration files and flags exactly as startup and reload do.
+    ///
+    /// It accepts every flag of the server, and follows the `flags` of a tocsin.yml to the other
+    /// files. It binds no port, opens no storage and sends nothing.
+    #[command(after_help = help::examples(&[
+        "tocsin check-config /etc/tocsin/tocsin.yml",
+        "tocsin check-config prometheus.yml fallback.yml --delivery.pagers=pagerduty",
+        "tocsin check-config --lint fallback.yml",
+    ]))]
+    CheckConfig(Box<check_config::CheckConfig>),
     /// List, add and resolve alerts (amtool-compatible).
     #[command(subcommand)]
     Alert(alert::Alert),
@@ -209,11 +217,13 @@ fn dispatch(command_line: CommandLine, is_bare: bool) -> anyhow::Result<ExitCode
             eprintln!("{}", help::short());
             Err(anyhow::anyhow!(help::NO_CONFIGURATION))
         }
-        None => server::run(command_line.options),
+        None => server::run(command_line.options.sources.command_line),
         Some(Command::Demo(command)) => command.run(),
         Some(Command::Audit(command)) => command.run(),
         Some(Command::Check(command)) => command.run(),
-        Some(Command::CheckConfig(command)) => command.run(),
+        Some(Command::CheckConfig(command)) => {
+            command.run(&command_line.options.sources.command_line)
+        }
         Some(Command::Alert(command)) => command.run(),
         Some(Command::AlertOnFailure(command)) => Ok(command.run()),
         Some(Command::Ack(command)) => command.run(),
@@ -267,32 +277,19 @@ fn parse(arguments: Vec<OsString>) -> Result<CommandLine, clap::Error> {
     })?;
     reject_ignored_flags(&mut command, &matches)?;
 
-    let given_flags = given_flags(&command, &matches);
+    // The server and `check-config` parse their flags again, together with those of a `tocsin.yml`.
+    let given = Flags::given(matches.subcommand_matches("check-config").unwrap_or(&matches));
     let mut command_line = CommandLine::from_arg_matches_mut(&mut matches)
         .map_err(|error| error.format(&mut command))?;
-    command_line.options.given_flags = given_flags;
+    let options = &mut command_line.options;
+    let is_server = command_line.command.is_none();
+    // The default file depends on the program's name.
+    options.sources.command_line = if is_server && given.config_files().is_empty() {
+        given.with_config_files(&options.config_files)
+    } else {
+        given
+    };
     Ok(command_line)
-}
-
-/// See [`Options::given_flags`]. A flag that is empty or false asks for nothing, and is left out.
-fn given_flags(command: &clap::Command, matches: &ArgMatches) -> Vec<String> {
-    let mut flags = Vec::new();
-    for argument in command.get_arguments() {
-        let id = argument.get_id().as_str();
-        if matches.value_source(id) != Some(ValueSource::CommandLine) {
-            continue;
-        }
-
-        let name = argument.get_long().unwrap_or_default();
-        let mut values = matches.get_raw(id).into_iter().flatten();
-        let Some(value) = values.find(|it| !it.is_empty() && *it != "false") else { continue };
-        if name == "enable-feature" {
-            flags.extend(value.to_string_lossy().split(',').map(|it| format!("{name}={it}")));
-        } else {
-            flags.push(name.to_owned());
-        }
-    }
-    flags
 }
 
 /// After a flag, clap calls any word a subcommand, such as the `#` of a comment inside `ARGS`.
@@ -466,9 +463,10 @@ mod tests {
     }
 
     #[test]
-    fn lists_repeat_and_single_flags_do_not() {
-        assert!(parse(&["--web.listen-address=:1", "--web.listen-address", "unix:/tmp/s"]).is_ok());
-        assert!(parse(&["--log.level=info", "--log.level=warn"]).is_err());
+    fn lists_add_up_and_the_last_single_value_wins() {
+        let lists = parse(&["--web.listen-address=:1", "--web.listen-address", "unix:/tmp/s"]);
+        assert_eq!(lists.unwrap().options.listen_addresses.len(), 2);
+        assert_eq!(parse(&["--alerts.max=1", "--alerts.max=2"]).unwrap().options.alerts_max, 2);
         assert!(parse(&["--log.level=loud"]).is_err());
         assert!(parse(&["--no-such"]).is_err());
     }

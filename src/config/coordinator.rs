@@ -11,7 +11,7 @@ use super::kind::FileKind;
 use super::position::Position;
 use super::prometheus::PrometheusConfig;
 use super::text_file;
-use super::tocsin::TocsinFile;
+use super::tocsin::{TocsinFile, flags};
 use super::warning::{Remarks, Warning};
 use super::yaml::Input;
 use crate::model::{MatcherMode, Timestamp};
@@ -29,6 +29,26 @@ pub struct Config {
     pub tocsin: Option<Arc<TocsinFile>>,
     /// The source files, each with its MD5.
     pub files: Vec<(FileKind, PathBuf, String)>,
+    /// Those of the files for which a [`StandIn`] was read.
+    pub disabled: Vec<PathBuf>,
+}
+
+/// A text that is read in place of an invalid file, so that the other files can load.
+#[derive(Debug, Clone)]
+pub struct StandIn {
+    pub path: PathBuf,
+    pub text: String,
+}
+
+/// The files of one load.
+#[derive(Clone, Copy)]
+struct Sources<'a> {
+    paths: &'a [PathBuf],
+    /// Whether the last path is that of `--delivery.local-routes`.
+    has_local_routes: bool,
+    /// The paths whose `flags` are read.
+    with_flags: &'a [PathBuf],
+    stand_ins: &'a [StandIn],
 }
 
 /// Looks up an environment variable.
@@ -52,6 +72,8 @@ pub struct Coordinator {
     paths: Vec<PathBuf>,
     /// Whether the last path is that of `--delivery.local-routes`.
     has_local_routes: bool,
+    /// The paths that the command line names.
+    with_flags: Vec<PathBuf>,
     environment: Box<Environment>,
     matcher_mode: MatcherMode,
     expand_env: bool,
@@ -84,6 +106,7 @@ impl Coordinator {
         Self {
             paths,
             has_local_routes: false,
+            with_flags: Vec::new(),
             environment,
             matcher_mode: MatcherMode::default(),
             expand_env: false,
@@ -99,6 +122,13 @@ impl Coordinator {
     pub fn with_local_routes(mut self, path: Option<PathBuf>) -> Self {
         self.has_local_routes = path.is_some();
         self.paths.extend(path);
+        self
+    }
+
+    /// Sets the files that may have `flags`. In any other, that key would be ignored, so it is an error.
+    #[must_use]
+    pub fn with_flags_in(mut self, paths: Vec<PathBuf>) -> Self {
+        self.with_flags = paths;
         self
     }
 
@@ -151,7 +181,7 @@ impl Coordinator {
     /// Reads the files and applies them. On error nothing changes, and the status keeps the error
     /// until a reload succeeds.
     pub fn reload(&mut self, now: Timestamp) -> Result<(), ConfigError> {
-        self.reload_with(now, |_config| {})
+        self.reload_with(now, &[], |_config| {})
     }
 
     /// Like [`Self::reload`]. `on_parsed` sees the new configuration before any subscriber does,
@@ -159,9 +189,14 @@ impl Coordinator {
     pub fn reload_with(
         &mut self,
         now: Timestamp,
+        stand_ins: &[StandIn],
         on_parsed: impl FnOnce(&Config),
     ) -> Result<(), ConfigError> {
-        let result = self.try_reload(on_parsed);
+        let result = self.prepare(stand_ins, on_parsed).map(|(config, hash, commits)| {
+            commits.into_iter().for_each(|commit| commit());
+            self.current = config;
+            hash
+        });
         match &result {
             Ok(hash) => {
                 self.status = ReloadStatus {
@@ -177,9 +212,20 @@ impl Coordinator {
         result.map(|_| ())
     }
 
-    fn try_reload(&mut self, on_parsed: impl FnOnce(&Config)) -> Result<u64, ConfigError> {
+    /// Returns what a reload would apply, and changes nothing.
+    pub fn validate(&mut self, stand_ins: &[StandIn]) -> Result<Arc<Config>, ConfigError> {
+        self.prepare(stand_ins, |_config| {}).map(|(config, ..)| config)
+    }
+
+    /// Returns the new configuration, its hash, and what applies it.
+    fn prepare(
+        &mut self,
+        stand_ins: &[StandIn],
+        on_parsed: impl FnOnce(&Config),
+    ) -> Result<(Arc<Config>, u64, Vec<Commit>), ConfigError> {
+        let Self { paths, has_local_routes, with_flags, .. } = &*self;
         let (loaded, hash) = load(
-            (&self.paths, self.has_local_routes),
+            Sources { paths, has_local_routes: *has_local_routes, with_flags, stand_ins },
             &self.current,
             &self.environment,
             self.matcher_mode,
@@ -201,9 +247,7 @@ impl Coordinator {
         });
         let commits = prepared.collect::<Result<Vec<Commit>, _>>();
         let commits = commits.map_err(|error| error.redacted(|text| config.redact(text)))?;
-        commits.into_iter().for_each(|commit| commit());
-        self.current = config;
-        Ok(hash)
+        Ok((config, hash, commits))
     }
 }
 
@@ -211,6 +255,12 @@ impl Config {
     /// The files with routes. The backup's comes first.
     pub fn roots(&self) -> impl Iterator<Item = &AlertmanagerFile> {
         self.alertmanager.iter().chain(&self.second_root).map(Arc::as_ref)
+    }
+
+    /// Returns true if a [`StandIn`] was read in place of this file.
+    #[must_use]
+    pub fn is_disabled(&self, path: &Path) -> bool {
+        self.disabled.iter().any(|it| it == path)
     }
 
     /// The index of the root whose templates a receiver uses.
@@ -322,8 +372,8 @@ impl Config {
         mode: MatcherMode,
         expand_env: bool,
     ) -> Result<Self, ConfigError> {
-        load((paths, false), &Self::default(), environment, mode, expand_env)
-            .map(|(config, _)| config)
+        let sources = Sources { paths, has_local_routes: false, with_flags: paths, stand_ins: &[] };
+        load(sources, &Self::default(), environment, mode, expand_env).map(|(config, _)| config)
     }
 }
 
@@ -358,10 +408,21 @@ fn check_kind(
     }
 }
 
+/// Rejects `flags` that no startup would read.
+fn check_flags(path: &Path, text: &str, with_flags: &[PathBuf]) -> Result<(), ConfigError> {
+    let is_read = path.is_file() && with_flags.iter().any(|it| it == path);
+    if !is_read && let Some(position) = flags::position(path, text) {
+        let message = "flags: this key works only in a regular file that the command line names; \
+                       move it to that file";
+        return Err(ConfigError::at(&position, message));
+    }
+    Ok(())
+}
+
 /// Reads all files and reports their errors together. Each file must be of the same kind as in
 /// `previous`. Also returns the hash of their contents.
 fn load(
-    (paths, has_local_routes): (&[PathBuf], bool),
+    Sources { paths, has_local_routes, with_flags, stand_ins }: Sources<'_>,
     previous: &Config,
     environment: &dyn Fn(&str) -> Option<String>,
     mode: MatcherMode,
@@ -375,7 +436,13 @@ fn load(
 
     for (index, path) in paths.iter().enumerate() {
         let unreadable = |error| ConfigError::read(path, error);
-        let bytes = text_file::read_bytes(path).map_err(unreadable)?;
+        let (bytes, lookup) = match stand_ins.iter().find(|it| it.path == *path) {
+            Some(stand_in) => {
+                config.disabled.push(path.clone());
+                (stand_in.text.clone().into_bytes(), None)
+            }
+            None => (text_file::read_bytes(path).map_err(unreadable)?, lookup),
+        };
         let text = text_file::decode(&bytes).map_err(unreadable)?;
         digest.consume(&bytes);
 
@@ -391,8 +458,8 @@ fn load(
                 FileKind::Alertmanager => AlertmanagerFile::parse(path, input, mode)
                     .and_then(|file| config.add_root(file)),
                 FileKind::Tocsin => {
-                    tocsin_texts.push((path.as_path(), text.to_string()));
-                    Ok(())
+                    tocsin_texts.push((path.as_path(), text.to_string(), lookup));
+                    check_flags(path, &text, with_flags)
                 }
             }
         });
@@ -410,7 +477,8 @@ fn load(
 
     // They extend the `alertmanager.yml`, so they come last.
     if !tocsin_texts.is_empty() {
-        let files = tocsin_texts.iter().map(|(path, text)| (*path, Input::new(text, lookup)));
+        let files =
+            tocsin_texts.iter().map(|(path, text, lookup)| (*path, Input::new(text, *lookup)));
         let file = TocsinFile::join(files, mode, &Vec::from_iter(config.roots()))?;
         config.tocsin = Some(Arc::new(file));
     }

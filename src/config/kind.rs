@@ -7,6 +7,7 @@ use super::error::{ConfigError, read_file};
 use super::prometheus::PrometheusConfig;
 use super::suggest::nearest;
 use super::tocsin::TocsinFile;
+use super::web::WebConfig;
 use super::yaml::{NodeKind, Value, known_keys, read_with_remarks};
 use crate::model::MatcherMode;
 
@@ -21,7 +22,7 @@ pub enum FileKind {
 }
 
 const HELP: &str = "an alertmanager.yml has `route` and `receivers`, a prometheus.yml has `alerting`, \
-     a tocsin.yml has `escalations` or `expected_alerts`";
+     a tocsin.yml has `flags`, `escalations` or `expected_alerts`";
 
 impl FileKind {
     /// Detects the kind from keys that only one format has, first at the top level and then in
@@ -117,6 +118,39 @@ impl FileKind {
     }
 }
 
+/// A file that `--config.file` rejects, but that `check-config` can check alone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LoneFile {
+    /// A file of `file_sd_configs`.
+    Targets,
+    /// That of `--web.config.file`.
+    Web,
+}
+
+impl LoneFile {
+    /// Like [`FileKind::of_file`].
+    #[must_use]
+    pub fn of_file(path: &Path) -> Option<Self> {
+        let text = path.is_file().then(|| read_file(path))?.ok()?;
+        if FileKind::of(path, &text).is_ok() {
+            return None;
+        }
+
+        let web = known_keys(WebConfig::decode);
+        let is_web = |(key, _): &(&str, Value<'_>)| nearest(key, web.iter().copied()).is_some();
+        let mut kind = None;
+        // The file's errors are reported when it is parsed as its kind.
+        drop(read_with_remarks(path, (&text).into(), None, |root| {
+            kind = match root.kind() {
+                NodeKind::Sequence(_) => Some(Self::Targets),
+                _ => root.entries().iter().any(is_web).then_some(Self::Web),
+            };
+            kind
+        }));
+        kind
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -149,6 +183,7 @@ mod tests {
             assert_eq!(kind(text), Ok(FileKind::Prometheus), "{text}");
         }
         for text in [
+            "flags:",
             "escalations: []",
             "extra_receivers: []",
             "expected_alerts: []",

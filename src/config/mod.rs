@@ -40,7 +40,7 @@ pub use alerting::AlertmanagerConfig;
 pub use alertmanager::AlertmanagerFile;
 pub(crate) use alertmanager::Purpose;
 pub use cluster_tls::ClusterTls;
-pub use coordinator::{Config, Coordinator, ReloadStatus, SubscriberError};
+pub use coordinator::{Config, Coordinator, ReloadStatus, StandIn, SubscriberError};
 pub use discovery::{
     AttachMetadata, ConsulSdConfig, DnsRecordType, DnsSdConfig, FileSdConfig, HttpSdConfig,
     KubernetesAccess, KubernetesRole, KubernetesSdConfig, SdConfig, StaticConfig,
@@ -54,8 +54,9 @@ pub use http::{
     HttpClientConfig, HttpHeader, JwtBearer, OAuth2, Proxy, ProxyAddress, SigV4Config,
     SignatureAlgorithm, Source, TlsConfig, TlsVersion,
 };
-pub use kind::FileKind;
+pub use kind::{FileKind, LoneFile};
 pub use pager_list::PagerList;
+pub(crate) use paths::resolve_path;
 pub use position::Position;
 pub use prometheus::PrometheusConfig;
 pub(crate) use relabel::RelabelConfigs;
@@ -67,9 +68,11 @@ pub(crate) use tenant::rules as tenant_rules;
 pub(crate) use tenant::{
     TENANT_HEADER, TENANT_LABEL, TENANT_RULE, sent_by as tenant_sent_by, set_tenant,
 };
+pub(crate) use tocsin::flags as flags_key;
 pub use tocsin::{EscalationConfig, ExpectedAlertConfig, ReceiverTestConfig, TocsinFile};
 pub(crate) use url::{NUMERIC_HOST_SUFFIX, parse_url};
 pub use url::{SecretUrl, ServiceUrl, Url};
 pub use warning::{FileReference, FileRole, Warning, WarningCode};
 pub use watch::FileWatcher;
+pub(crate) use watch::POLL_INTERVAL as FILE_POLL_INTERVAL;
 pub use web::{ClientAuth, RateLimit, ServerTls, WebConfig};

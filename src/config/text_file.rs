@@ -3,6 +3,7 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
 use crate::model::{EncodingError, decode_text};
@@ -14,10 +15,10 @@ pub fn read(path: &Path) -> io::Result<String> {
     decode(&read_bytes(path)?)
 }
 
-/// Like [`read`], on a thread that may block.
+/// Like [`read`], on a thread that may block. The caller has a timeout, so a secret may be a FIFO.
 pub async fn read_async(path: &Path) -> io::Result<String> {
     let path = path.to_owned();
-    tokio::task::spawn_blocking(move || read(&path)).await?
+    tokio::task::spawn_blocking(move || read_from(File::open(path)?, MAX_BYTES)).await?
 }
 
 /// Like [`read`], for any input and with a limit of the caller's choice.
@@ -45,7 +46,16 @@ pub fn read_pem(path: &Path) -> io::Result<Vec<u8>> {
 
 /// The first half of [`read`], for callers that also hash the file.
 pub(super) fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
-    read_at_most(File::open(path)?, MAX_BYTES)
+    read_at_most(open(path)?, MAX_BYTES)
+}
+
+/// Rejects a FIFO, because opening it blocks until something writes to it. A shell's pipe, such as
+/// `/dev/stdin`, has no path to resolve, and is accepted.
+pub(crate) fn open(path: &Path) -> io::Result<File> {
+    if path.metadata()?.file_type().is_fifo() && path.canonicalize().is_ok() {
+        return Err(io::Error::other("it is a FIFO; replace it with a regular file"));
+    }
+    File::open(path)
 }
 
 /// The second half of [`read`].

@@ -16,6 +16,10 @@ use tokio::time::{sleep, timeout};
 
 use super::{glob, text_file};
 
+/// How often files are polled. A network file system reports no change, and neither does a swapped
+/// symlink in the middle of a chain, as on NixOS.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(30);
+
 /// Events less than this far apart are one change.
 const DEBOUNCE: Duration = Duration::from_millis(50);
 
@@ -185,6 +189,12 @@ impl FileWatcher {
         baseline.retain(|path, _| !self.files.contains(path));
         self.baseline.retain(|path, _| self.files.contains(path));
         self.baseline.append(&mut baseline);
+    }
+
+    /// Like [`Self::set_patterns`], but keeps the earlier patterns.
+    pub fn add_patterns(&mut self, patterns: &[PathBuf]) {
+        let all: BTreeSet<PathBuf> = self.patterns.iter().chain(patterns).cloned().collect();
+        self.set_patterns(&Vec::from_iter(all));
     }
 
     /// Waits until a file differs from the baseline and all files have settled, then returns the

@@ -103,7 +103,7 @@ impl WebConfig {
         read(path, text, |root| root.fields(Self::decode))
     }
 
-    fn decode(fields: &mut Fields<'_>) -> Self {
+    pub(super) fn decode(fields: &mut Fields<'_>) -> Self {
         let tls = fields.block("tls_server_config", ServerTls::decode);
         let http = fields.block("http_server_config", |fields| {
             let headers = fields.value_of("headers");

@@ -25,7 +25,8 @@ use super::{DeliveryMode, Options, clock};
 use crate::config::ClusterTls;
 use crate::engine::{self, DeliveryInput, Input};
 use crate::gossip::{
-    Channel, ClusterCollector, ClusterView, Entry, Metrics, Peer, PeerContext, StateKey, Status,
+    Channel, ClusterCollector, ClusterView, Entry, Metrics, Peer, PeerContext, PeerOptions,
+    StateKey, Status,
 };
 use crate::model::{LogEntry, LogKey, NotifiedBy, Silence, Timestamp, statepb};
 use crate::net::{PeerTls, host_name};
@@ -104,17 +105,8 @@ impl ClusterPeer {
             return Ok(None);
         }
 
-        let tls = options.cluster.tls_config.as_deref().map(tls).transpose()?;
         let contact = contact_file(&options.storage_path);
-        let context = PeerContext {
-            clock: Arc::new(clock::now),
-            seed: fastrand::u64(..),
-            tls,
-            retention: options.retention,
-            last_contact: read_contact(&contact).await,
-            sorts_last: comes_last,
-        };
-        let mut peer_options = options.cluster.peer_options(&context)?;
+        let mut peer_options = peer_options(options, comes_last, read_contact(&contact).await)?;
         peer_options.metrics = Some(Metrics::new(registry)?);
         let peer = Peer::start(peer_options).await?;
 
@@ -269,6 +261,25 @@ fn disabled_gauge() -> Result<IntGauge, prometheus::Error> {
         "alertmanager_cluster_enabled",
         "1 if this instance is a cluster peer, otherwise 0.",
     )
+}
+
+/// Validates the `--cluster.*` flags, and opens no socket.
+pub(super) fn peer_options(
+    options: &Options,
+    comes_last: bool,
+    last_contact: Option<Timestamp>,
+) -> anyhow::Result<PeerOptions> {
+    let context = PeerContext {
+        clock: Arc::new(clock::now),
+        seed: fastrand::u64(..),
+        tls: options.cluster.tls_config.as_deref().map(tls).transpose()?,
+        retention: options.retention,
+        last_contact,
+        sorts_last: comes_last,
+    };
+    let peer_options = options.cluster.peer_options(&context)?;
+    peer_options.validate()?;
+    Ok(peer_options)
 }
 
 pub(super) fn tls(path: &Path) -> anyhow::Result<PeerTls> {

@@ -8,6 +8,7 @@ mod event_recorder;
 mod expected_alerts;
 mod features;
 pub(crate) mod flag_parsers;
+pub(crate) mod flags;
 mod handle;
 mod host;
 mod options;
@@ -35,7 +36,7 @@ pub use options::{
     UiMode,
 };
 pub(crate) use options::{EXPIRE_USER_AGENT, push_kind};
-pub use reload::check::{CheckedConfig, check};
+pub use reload::check::{CheckedConfig, check, check_alone};
 pub(crate) use reload::delivery::ESCALATION_IN_BACKUP;
 #[cfg(test)]
 pub use reload::template_files::TemplateFileError;

@@ -16,10 +16,11 @@ use super::flag_parsers::{
     HeartbeatUrl, HeartbeatUrlFile, ServerUrl, negative_is_zero, parse_alert_name, parse_exception,
     parse_grace, parse_method, parse_mode, parse_one_selector, parse_poll_interval, parse_trigger,
 };
+use super::flags::{ConnectFlags, FlagSources, last_wins};
 use super::host::{memory, open_files};
 use super::storage::fallback_name;
 use super::telemetry::log::{LogFormat, LogLevel};
-use crate::config::{Config, PagerList, SecretUrl, TenantRename};
+use crate::config::{Config, FileKind, PagerList, SecretUrl, TenantRename};
 use crate::engine::{self, MatcherDefinition, Pagers, PagingFlags, StoreLimits};
 use crate::gossip::ClusterOptions;
 use crate::history::PushKind;
@@ -79,15 +80,16 @@ const DELIVERY: &str = "Paging the backup";
 const HEARTBEAT: &str = "Heartbeat";
 const NOTIFICATIONS: &str = "Notifications and silences";
 const LOGGING: &str = "Logging";
-const IGNORED: &str = "Accepted for Alertmanager compatibility";
+pub(super) const IGNORED: &str = "Accepted for Alertmanager compatibility";
 
 /// The server's flags. Those that Prometheus or Alertmanager also has keep its name and default.
 #[derive(Debug, Clone, Args)]
+#[command(mut_args = last_wins)]
 pub struct Options {
     /// Configuration file: a prometheus.yml (forward to the Alertmanagers in its `alerting`
     /// section), an alertmanager.yml (its receivers are the backup, or get every alert if tocsin
-    /// does not forward) or a tocsin.yml (expected alerts, receiver tests and escalations). Pass the
-    /// flag once for each file.
+    /// does not forward) or a tocsin.yml (flags, expected alerts, receiver tests and escalations). Pass
+    /// the flag once for each file.
     #[arg(long = "config.file", help_heading = CONFIGURATION, value_name = "FILE",
         default_value = "prometheus.yml",
         default_value_if("prometheus_url", ArgPredicate::IsPresent, None))]
@@ -108,12 +110,11 @@ pub struct Options {
     /// URL of the Prometheus to protect. tocsin pages when it is down, and turns on
     /// --delivery.confirm. Without a prometheus.yml, tocsin forwards to its Alertmanagers.
     #[arg(long = "prometheus.url", help_heading = CONFIGURATION, value_name = "URL",
-        value_parser = ServerUrl::PROMETHEUS, overrides_with = "prometheus_url")]
+        value_parser = ServerUrl::PROMETHEUS)]
     pub prometheus_url: Option<Url>,
 
     /// File with the CA and the credentials for --prometheus.url, in http_config format.
-    #[arg(long = "prometheus.http.config.file", help_heading = CONFIGURATION, value_name = "FILE",
-        requires = "prometheus_url")]
+    #[arg(long = "prometheus.http.config.file", help_heading = CONFIGURATION, value_name = "FILE")]
     pub prometheus_http_config: Option<PathBuf>,
 
     /// Interval between polls of --prometheus.url, for tests. Other timers scale with it.
@@ -137,9 +138,9 @@ pub struct Options {
     #[arg(skip)]
     pub skips_service_account: bool,
 
-    /// The names of the flags on the command line, and `enable-feature=NAME` for each feature.
+    /// The command line, and the file with `flags`.
     #[arg(skip)]
-    pub given_flags: Vec<String>,
+    pub sources: FlagSources,
 
     /// Comma-separated Alertmanager features. classic-mode and utf8-strict-mode select the syntax
     /// of matchers and label names. receiver-name-in-metrics adds a receiver label to notification
@@ -419,13 +420,13 @@ pub struct Options {
     pub confirm_interval: Duration,
 
     /// Alerts that must reach a pager, such as severity=critical. If Alertmanager routes one to no
-    /// pager, tocsin pages the backup. Repeatable.
+    /// pager, tocsin pages the backup. Needs --delivery.pagers. Repeatable.
     #[arg(long = "delivery.must-page", help_heading = DELIVERY, value_name = "MATCHERS",
         value_parser = parse_one_selector)]
     pub must_page: Vec<Matchers>,
 
     /// URL of an external dead man's switch. tocsin requests it every minute while `tocsin check`
-    /// passes, or fails only because a changed backup is untested. Without a backup, a dead rule
+    /// passes, or fails only for a failed reload or an untested change of the backup. Without a backup, a dead rule
     /// engine stops it only until RuleEngineSilent is delivered. Without receivers,
     /// --prometheus.url, --delivery.pagers and --delivery.must-page, `tocsin check --forwarding`
     /// decides.
@@ -529,6 +530,9 @@ pub struct Options {
     #[arg(long = "dispatch.maintenance-interval", help_heading = IGNORED, value_name = "DURATION",
         default_value = "30s", value_parser = parse_positive)]
     pub _dispatch_maintenance_interval: Duration,
+
+    #[command(flatten)]
+    pub _connect: ConnectFlags,
 }
 
 /// The default of every flag.
@@ -549,6 +553,11 @@ impl Options {
              Remove --delivery.local, and pass the file with the local routes only in \
              --delivery.local-routes"
         );
+        anyhow::ensure!(
+            self.prometheus_http_config.is_none() || self.prometheus_url.is_some(),
+            "--prometheus.http.config.file needs --prometheus.url"
+        );
+        ListenAddress::check_all(&self.listen_addresses)?;
         let pagers = PagerList::join(&self.pager_lists);
         self.pagers =
             pagers.map_err(|error| anyhow::anyhow!("--delivery.pagers: {error}"))?.or(self.pagers);
@@ -557,6 +566,23 @@ impl Options {
         self.cluster.tls_config.take_if(|path| path.as_os_str().is_empty());
         self.external_url.take_if(|url| url.is_empty());
         Ok(self)
+    }
+
+    /// Returns true if there is an `alertmanager.yml` and neither a `prometheus.yml` nor
+    /// `--prometheus.url`. This blocks.
+    pub(crate) fn is_standalone(&self) -> bool {
+        let kinds = self.config_files.iter().map(|path| FileKind::of_file(path));
+        let kinds = kinds.filter(|kind| *kind != Some(FileKind::Tocsin));
+        self.prometheus_url.is_none() && kinds.eq([Some(FileKind::Alertmanager)])
+    }
+
+    /// Gossip is not authenticated by default, so in standalone mode its port opens only if a
+    /// `--cluster.*` flag asks for it. This blocks.
+    pub(crate) fn with_implied_cluster(mut self) -> Self {
+        if self.cluster != Self::default().cluster && self.is_standalone() {
+            self.cluster = self.cluster.with_default_listen_address();
+        }
+        self
     }
 
     /// When tocsin notifies the receivers of the first root.

@@ -27,6 +27,7 @@ use super::host::allocator::release_freed_memory;
 use super::host::systemd;
 use super::receiver_tests::ReceiverTests;
 use super::reload::delivery::{DeliverySwitch, PreparedDelivery};
+use super::reload::outline;
 use super::reload::reloader::Reloader;
 use super::reload::wiring::Wiring;
 use super::storage::maintenance::Maintenance;
@@ -117,6 +118,8 @@ impl Daemon {
         background.push(spawn(mark_recovered(parts.merged, handle.journal.clone())));
         background.push(spawn(release_freed_memory()));
         background.push(spawn(expire_journal(handle.journal.clone())));
+        let storage = options.storage_path.clone();
+        background.push(spawn(outline::save_changes(storage, handle.prepared.clone())));
         background.push(spawn(discovery_log::watch(
             options.config_files.clone(),
             options.storage_path.clone(),
@@ -272,7 +275,7 @@ async fn assemble(
     let wiring = Wiring::new(options, &engine, listeners, external_url, registry)?;
     wiring.delivery_switch.set_proven(prometheus.as_ref().is_some_and(PrometheusTask::is_proven));
     let reloader =
-        Reloader::start(wiring.coordinator, options.auto_reload, options.web_config_file.as_ref())?;
+        Reloader::start(wiring.coordinator, options, Arc::clone(&wiring.delivery_switch)).await?;
     let confirm = ConfirmTask::new(options, &engine, &wiring.upstream, registry)?;
     let prometheus_handle = prometheus.as_ref().map(|task| task.handle(&wiring.rules.borrow()));
 

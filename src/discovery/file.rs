@@ -13,7 +13,7 @@ use super::failures::Listed;
 use super::metrics::Metrics;
 use super::refresh::{Updates, ticker};
 use super::target_group::{META_FILEPATH, TargetGroup};
-use crate::config::{FileSdConfig, glob, text_file};
+use crate::config::{FILE_POLL_INTERVAL, FileSdConfig, glob, text_file};
 use crate::net::blocking::run_blocking;
 
 /// Delay between a file event and the read, so that a file written in pieces is likely complete.
@@ -25,7 +25,7 @@ const KEPT_UNTIL_RESTART: &str =
     "; tocsin keeps the file's last targets, but would lose them at a restart";
 
 /// Discovers targets from files (`file_sd_configs`). Rereads them when their directories change,
-/// and every `refresh_interval`.
+/// and every `refresh_interval`. It also polls them as often as the configuration files.
 #[derive(Debug)]
 pub(super) struct FileDiscovery {
     config: FileSdConfig,
@@ -39,6 +39,8 @@ pub(super) struct FileDiscovery {
     no_targets: Option<(&'static str, Listed)>,
     /// Whether a directory is not being watched. That is logged once.
     is_unwatched: bool,
+    /// The watched directories of the files that symlinks lead to.
+    link_targets: BTreeSet<PathBuf>,
 }
 
 /// The result of reading all files.
@@ -59,6 +61,7 @@ impl FileDiscovery {
             errors: BTreeMap::new(),
             no_targets: None,
             is_unwatched: false,
+            link_targets: BTreeSet::new(),
         }
     }
 
@@ -68,17 +71,18 @@ impl FileDiscovery {
         let mut ticker = ticker(self.config.refresh_interval);
         let mut sent = Vec::new();
         loop {
-            let mut is_retry = false;
+            let mut is_poll = false;
+            let pause = if self.is_unwatched { RETRY_INTERVAL } else { FILE_POLL_INTERVAL };
             tokio::select! {
                 _ = ticker.tick() => {}
                 () = changed.notified() => tokio::time::sleep(DEBOUNCE).await,
-                () = tokio::time::sleep(RETRY_INTERVAL), if self.is_unwatched => is_retry = true,
+                () = tokio::time::sleep(pause) => is_poll = true,
             }
             // Watch before reading, so that no change in between is missed.
             run_blocking(|| self.watch(&mut watcher, &changed));
             let groups = self.refresh().await;
             // The manager backs off while updates keep coming.
-            if !is_retry || groups != sent {
+            if !is_poll || groups != sent {
                 sent.clone_from(&groups);
                 updates.send(groups).await;
             }
@@ -125,6 +129,9 @@ impl FileDiscovery {
         self.is_unwatched = watcher.is_none();
         let Some(watcher) = watcher else { return };
 
+        // This comes first, because ending a watch also ends one on the same directory under another name.
+        self.watch_link_targets(watcher);
+
         let directories: BTreeSet<&Path> =
             self.config.files.iter().map(|pattern| directory(pattern)).collect();
         for directory in directories {
@@ -140,6 +147,19 @@ impl FileDiscovery {
                     "Error adding file watch"
                 );
             }
+        }
+    }
+
+    /// A failure only leaves a change to the next poll.
+    fn watch_link_targets(&mut self, watcher: &mut RecommendedWatcher) {
+        let links = paths(&self.config.files).into_iter().filter(|path| path.is_symlink());
+        let targets = links.filter_map(|link| Some(link.canonicalize().ok()?.parent()?.to_owned()));
+        let earlier = std::mem::replace(&mut self.link_targets, targets.collect());
+        for directory in earlier.difference(&self.link_targets) {
+            drop(watcher.unwatch(directory));
+        }
+        for directory in &self.link_targets {
+            drop(watcher.watch(directory, RecursiveMode::NonRecursive));
         }
     }
 

@@ -62,6 +62,19 @@ impl fmt::Debug for PeerOptions {
 }
 
 impl PeerOptions {
+    /// Rejects a label or a name that the protocol cannot carry.
+    pub(crate) fn validate(&self) -> Result<(), GossipError> {
+        let label_len = self.cluster.membership.label.len();
+        if label_len > usize::from(u8::MAX) {
+            return Err(GossipError::LabelTooLong(label_len));
+        }
+        let name_len = self.cluster.name.len();
+        if name_len == 0 || name_len > MAX_NAME {
+            return Err(GossipError::BadName(name_len));
+        }
+        Ok(())
+    }
+
     /// A node that listens on `listen`, with Alertmanager's defaults.
     #[must_use]
     pub fn new(name: &str, listen: SocketAddr, clock: Clock, seed: u64) -> Self {
@@ -161,15 +174,8 @@ impl Peer {
     /// Opens the sockets and starts the node without peers. Next, call [`Self::add_state`] and
     /// [`Self::restore`], then [`Self::join`] and [`Self::settle`].
     pub async fn start(mut options: PeerOptions) -> Result<Self, GossipError> {
+        options.validate()?;
         let label = options.cluster.membership.label.clone();
-        if label.len() > usize::from(u8::MAX) {
-            return Err(GossipError::LabelTooLong(label.len()));
-        }
-        let name_len = options.cluster.name.len();
-        if name_len == 0 || name_len > MAX_NAME {
-            return Err(GossipError::BadName(name_len));
-        }
-
         let timeout = options.cluster.membership.tcp_timeout;
         let (mut transport, inbound) =
             Transport::bind(options.listen, &label, timeout, options.tls.take()).await?;

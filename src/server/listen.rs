@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::config::{FileKind, text_file};
 use crate::daemon::{Options, SIDECAR_ADDRESS};
 use crate::model::complete_url;
 use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, systemd_listeners};
@@ -37,21 +36,10 @@ pub(crate) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
     Ok(listeners)
 }
 
-/// Returns true if there is an `alertmanager.yml` and neither a `prometheus.yml` nor
-/// `--prometheus.url`.
-pub(super) fn is_standalone(options: &Options) -> bool {
-    let kind = |path: &PathBuf| FileKind::of(path, &text_file::read(path).ok()?).ok();
-    let kinds =
-        options.config_files.iter().map(kind).filter(|kind| *kind != Some(FileKind::Tocsin));
-    options.prometheus_url.is_none()
-        && options.local_routes.is_none()
-        && kinds.eq([Some(FileKind::Alertmanager)])
-}
-
 /// Standalone, tocsin listens on Alertmanager's port. A sidecar listens on loopback, and on a Unix
 /// socket if the socket's directory is writable.
 fn default_addresses(options: &Options) -> Vec<ListenAddress> {
-    if is_standalone(options) {
+    if options.is_standalone() {
         return vec![ListenAddress::Tcp { host: String::new(), port: 9093 }];
     }
     let mut addresses = vec![ListenAddress::Tcp {

@@ -13,12 +13,13 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use self::listen::{bind, external_url, is_standalone, own_names, route_prefix};
+use self::listen::{bind, external_url, own_names, route_prefix};
 use crate::api::{
     Api, ApiConfig, ApiMetrics, BodyLimits, GetLimit, Intake, Members, Origins, SpoolTask, UiFiles,
     WebConfig, serve,
 };
 use crate::check::{CheckHandle, CheckTask};
+use crate::daemon::flags::Flags;
 use crate::daemon::{Daemon, Options, SIDECAR_ADDRESS, flush_log, start_logging, systemd};
 use crate::journal::{Disk, Files};
 use crate::net::Listener;
@@ -30,11 +31,12 @@ const SIGXFSZ: i32 = 25;
 const REQUESTS_DEADLINE: Duration = Duration::from_secs(5);
 
 /// Runs the server until it is signalled.
-pub(crate) fn run(options: Options) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(command_line: Flags) -> anyhow::Result<ExitCode> {
+    let options = Options::from_command_line(command_line)?;
     start_logging(options.log_level, options.log_format).context("cannot start logging")?;
     until_signalled(async |stop| {
         let files = Disk::in_storage(&options.storage_path);
-        serve_until(options.normalized()?, files, stop).await.map(|()| ExitCode::SUCCESS)
+        serve_until(options, files, stop).await.map(|()| ExitCode::SUCCESS)
     })
 }
 
@@ -105,16 +107,13 @@ pub async fn serve_until(
 pub(crate) async fn serve_on(
     listeners: Vec<Listener>,
     spool: Option<DefaultAddress>,
-    mut options: Options,
+    options: Options,
     files: impl Files,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
     tracing::info!(version = env!("CARGO_PKG_VERSION"), "Starting tocsin");
-    let is_standalone = is_standalone(&options);
-    // Gossip is not authenticated by default, so its port opens only on request.
-    if is_standalone && options.cluster != Options::default().cluster {
-        options.cluster = options.cluster.with_default_listen_address();
-    }
+    let is_standalone = options.is_standalone();
+    let options = options.with_implied_cluster();
     let web =
         Arc::new(WebConfig::load(options.web_config_file.as_deref()).context("--web.config.file")?);
     let members = (!is_standalone).then(|| Members::new(options.socket_group.as_deref()));

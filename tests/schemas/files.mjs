@@ -37,7 +37,7 @@ function* documents() {
 /** What the schemas cover of a document, as `[kind, schema, file]`. `extra_receivers` has the format of `receivers`. */
 function covered(document) {
   const has = pattern => Object.keys(document).some(key => pattern.test(key));
-  if (has(/^(escalations|expected_alerts|receiver_tests|extra_receivers)$/)) return ['tocsin.yml', 'tocsin', document];
+  if (has(/^(flags|escalations|expected_alerts|receiver_tests|extra_receivers)$/)) return ['tocsin.yml', 'tocsin', document];
   // promtool's test files have `rule_files`.
   if (document.tests && !document.rule_files) return ['test file', 'tests', document];
   if (document.receivers) return ['receivers', 'tocsin', { extra_receivers: document.receivers }];
@@ -79,6 +79,7 @@ const SLIPS = [
   ['tocsin', RULE, ['undelivered', 'unacked'], ['1h30m', '90'], ['1h30m', '1.5h'], ['after: 1h30m, ', ''], ['[x=y]', '{x: y}']],
   ['tocsin', 'expected_alerts: [{name: a, matchers: [x=y], within: 5m}]', ['[x=y]', '[]'], ['5m', '5 min'], ['name: a, ', '']],
   ['tocsin', 'receiver_tests: [{receiver: a, every: 1w}]', ['1w', 'weekly'], ['receiver:', 'receivers:']],
+  ['tocsin', 'flags: {log.level: warn, alerts.relabel: no, delivery.fallback-on: [A]}', ['level', 'levl'], ['warn', '[warn]'], [': no', ': never']],
   ['tocsin', HOOK, ['_configs', '_config'], ['ntfy', 'nfty'], [': 5', ': five'], ['1.5s', '1d'], [': no', ': never']],
   ['tocsin', HOOK.replace(': 5', ': "${COUNT}"'), ['${COUNT}', '$COUNT'], ['preset: ntfy', 'http_config: {tls_config: {cafile: a}}']],
   ['tests', CASE, ['labels', 'label'], ['{code: 500}', '[code=500]'], ['5m', '300'], ['[a]', 'a'], ['false', 'nope']],

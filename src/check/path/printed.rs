@@ -29,8 +29,8 @@ impl Printed {
 
 /// A cross marks a cause of a failed check, or a failing pager.
 fn may_have_cross(link: &Link, verdict: &Verdict) -> bool {
-    let fails_forwarder =
-        link.id == LinkId::RuleEngine || link.forwarding_status() == Some(LinkStatus::Failed);
+    let fails_forwarder = matches!(link.id, LinkId::Configuration | LinkId::RuleEngine)
+        || link.forwarding_status() == Some(LinkStatus::Failed);
     link.id == LinkId::Pagers
         || (!verdict.passes() && (fails_forwarder || !verdict.only_forwards()))
 }

@@ -11,10 +11,13 @@ impl Verdict {
             && self.forwarding_links().all(|(status, _)| status.passes())
     }
 
-    /// The silent senders and the missed pages. They fail a forwarder's check although it forwards.
+    /// The silent senders, the missed pages and the invalid files. They fail a forwarder's check
+    /// although it forwards.
     pub(crate) fn lost_pages(&self) -> impl Iterator<Item = &Finding> {
         let links = self.links.iter();
-        let links = links.filter(|link| matches!(link.id, LinkId::RuleEngine | LinkId::Pagers));
+        let links = links.filter(|link| {
+            matches!(link.id, LinkId::Configuration | LinkId::RuleEngine | LinkId::Pagers)
+        });
         links.flat_map(|link| &link.findings).filter(|it| it.status == LinkStatus::Failed)
     }
 

@@ -2,6 +2,7 @@
 
 mod escalation;
 mod expected_alert;
+pub(crate) mod flags;
 mod receiver_test;
 
 use std::collections::HashMap;
@@ -109,6 +110,7 @@ impl TocsinFile {
         mode: MatcherMode,
         roots: &[&AlertmanagerFile],
     ) {
+        fields.ignore(&[flags::KEY]);
         let expected = expected_alert::decode_all(fields, mode, &self.expected_alerts);
         self.expected_alerts.extend(expected);
 
@@ -212,7 +214,11 @@ mod tests {
         let base = "{route: {receiver: a}, receivers: [{name: a}]}";
         let base = AlertmanagerFile::parse(path, base, mode).unwrap();
         let schema = include_str!("../../../schemas/tocsin.schema.json");
-        assert_schema_has_the_keys(schema, |text| TocsinFile::parse(path, text, mode, Some(&base)));
+        // The keys of `flags` are generated, and have their own test.
+        let schema = schema.replace("#/definitions/flags", "#/definitions/text");
+        assert_schema_has_the_keys(&schema, |text| {
+            TocsinFile::parse(path, text, mode, Some(&base))
+        });
     }
 
     /// The files are called `0.yml`, `1.yml` and so on.

@@ -1,6 +1,6 @@
 //! Decides when an expected alert is missing. Pure: the time is an argument.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -86,6 +86,9 @@ pub(crate) struct Monitor {
     resend_at: Timestamp,
     /// The indexes of the entries for which the last push was a success.
     succeeded: Vec<usize>,
+    /// The names of the entries whose file is disabled. Their runs are recorded and an alert that
+    /// fires is resent, but no new one is raised.
+    held: BTreeSet<String>,
 }
 
 impl Monitor {
@@ -99,7 +102,8 @@ impl Monitor {
 
     /// In the order of the configuration.
     pub(crate) fn jobs(&self) -> Vec<JobStatus> {
-        let jobs = self.entries.iter().filter_map(|entry| {
+        let watched = self.entries.iter().filter(|entry| !self.held.contains(&entry.name));
+        let jobs = watched.filter_map(|entry| {
             let state = self.states.get(&entry.name)?;
             let due_at = if state.missing {
                 state.waiting_since() + entry.within
@@ -151,6 +155,11 @@ impl Monitor {
         resolved
     }
 
+    /// Replaces the held entries.
+    pub(crate) fn hold(&mut self, names: impl IntoIterator<Item = String>) {
+        self.held = names.into_iter().collect();
+    }
+
     /// Records a push.
     pub(crate) fn receive(&mut self, now: Timestamp, alerts: &[Alert]) -> Vec<Alert> {
         let mut resolved = Vec::new();
@@ -194,7 +203,8 @@ impl Monitor {
         let mut firing = Vec::new();
         for entry in &self.entries {
             let Some(state) = self.states.get_mut(&entry.name) else { continue };
-            let is_overdue = now >= deadline(entry, state, self.resumed_at);
+            let is_overdue =
+                !self.held.contains(&entry.name) && now >= deadline(entry, state, self.resumed_at);
             if if state.missing { resends } else { is_overdue } {
                 state.missing = true;
                 firing.push(state.alert(now, now + VALIDITY, annotations_of(entry, state)));
@@ -207,11 +217,10 @@ impl Monitor {
     pub(crate) fn next_alert_at(&self) -> Option<Timestamp> {
         let times = self.entries.iter().filter_map(|entry| {
             let state = self.states.get(&entry.name)?;
-            Some(if state.missing {
-                self.resend_at
-            } else {
-                deadline(entry, state, self.resumed_at)
-            })
+            if state.missing {
+                return Some(self.resend_at);
+            }
+            (!self.held.contains(&entry.name)).then(|| deadline(entry, state, self.resumed_at))
         });
         times.min()
     }

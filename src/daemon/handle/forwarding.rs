@@ -73,7 +73,7 @@ impl Handle {
     /// Returns true if Alertmanagers are configured but none is discovered.
     #[must_use]
     pub fn lacks_alertmanagers(&self) -> bool {
-        self.reloader.status().forwards && self.manager.alertmanagers().active.is_empty()
+        self.reloader.status().reload.forwards && self.manager.alertmanagers().active.is_empty()
     }
 
     /// The relabeling rules that leave an entry without Alertmanagers.
@@ -134,7 +134,7 @@ impl Handle {
             let entry = queue.shares_url(&queues).then(|| self.entry_position(queue.set));
             view.complete(queue.clone(), entry.flatten())
         };
-        let reload = self.reloader.status();
+        let status = self.reloader.status();
         let dropped = &self.manager.alertmanagers().dropped;
         Queues {
             alertmanagers: queues.iter().map(complete).collect(),
@@ -145,9 +145,9 @@ impl Handle {
             targets_dropped_by: self.targets_dropped_by(),
             held_entries: self.prepared.borrow().config.tenant_errors().collect(),
             undiscovered,
-            forwards: reload.forwards,
+            forwards: status.reload.forwards,
             shadow: self.prepared.borrow().is_shadow(),
-            reload_error: reload.last_error.as_ref().map(ToString::to_string),
+            reload_error: status.error().map(ToString::to_string),
             started: self.started.to_rfc3339_millis(),
             missed: view.missed,
             receivers: view.receivers(),

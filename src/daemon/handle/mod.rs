@@ -90,10 +90,10 @@ impl Handle {
         self.reloader.reload().await
     }
 
-    /// Returns true if the last reload failed.
+    /// Returns true if the last reload failed, or a file is disabled.
     #[must_use]
     pub fn has_failed_reload(&self) -> bool {
-        self.reloader.status().last_error.is_some()
+        self.reloader.status().error().is_some()
     }
 
     /// Returns true while accepted alerts are written to disk.

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::Handle;
 use crate::daemon::JobStatus;
-use crate::daemon::reload::reloader::NO_DELIVERY_WARNING;
+use crate::daemon::reload::reloader::{self, NO_DELIVERY_WARNING};
 use crate::engine::DeliveryActivity;
 use crate::journal::Status;
 use crate::model::{format_duration, printable_line};
@@ -132,8 +132,11 @@ impl Handle {
     }
 
     fn configuration_state(&self) -> String {
-        let reload = self.reloader.status();
+        let reloader::Status { reload, disabled, .. } = &*self.reloader.status();
         let state = match &reload.last_error {
+            None if let Some(file) = disabled.first() => {
+                format!("{}: {}", file.part.consequence(), file.error)
+            }
             None => "loaded".to_owned(),
             Some(error) => {
                 format!("the last reload failed, so the previous one is active: {error}")

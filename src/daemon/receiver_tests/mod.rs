@@ -105,10 +105,16 @@ struct Tester {
 }
 
 impl Tester {
+    /// The integration with this name. A held one counts, or it would lose its results.
+    fn id_of(&self, name: &str) -> Option<IntegrationId> {
+        let built = self.integrations.get(name).map(|integration| integration.id());
+        built.or_else(|| self.config.held_integrations().find(|id| id.name() == name)).cloned()
+    }
+
     async fn restore(&self) {
         let restored = self.state.results.iter().filter_map(|(name, results)| {
             Some(RestoredResults {
-                integration: self.integrations.get(name)?.id().clone(),
+                integration: self.id_of(name)?,
                 succeeded_at: results.succeeded_at(),
                 failed_test: results.failure_streak(),
                 last_failure: results.last_failure(),
@@ -136,7 +142,10 @@ impl Tester {
                 Ok(()) = prepared.changed() => {
                     self.config = Arc::clone(&prepared.borrow_and_update());
                     self.integrations = by_name(&self.config);
-                    self.state.tests.reloaded(|name| self.integrations.contains_key(name));
+                    let held = Vec::from_iter(self.config.held_integrations().map(IntegrationId::name));
+                    self.state.tests.reloaded(|name| {
+                        self.integrations.contains_key(name) || held.iter().any(|it| it == name)
+                    });
                 }
                 _ = polls.tick() => self.send_due().await,
                 () = drilled.notified() => self.review().await,
@@ -169,6 +178,10 @@ impl Tester {
         let due = self.integrations.iter().filter_map(|(name, integration)| {
             let id = integration.id();
             let test = config.tocsin.as_ref().and_then(|file| file.test_of(&id.receiver));
+            // Its test may be in a disabled file. Without its schedule, the repair would repeat it.
+            if test.is_none() && !config.config.disabled.is_empty() {
+                return None;
+            }
             if test.is_some() {
                 self.state.tests.note_settings(name, &integration.config_hash().to_string());
             }
@@ -212,7 +225,7 @@ impl Tester {
             if counts.failure_streak.is_none() {
                 self.state.tests.recovered(&name);
             }
-            let results = Results::of(&counts).filter(|_| self.integrations.contains_key(&name));
+            let results = Results::of(&counts).filter(|_| self.id_of(&name).is_some());
             self.state.results.extend(results.map(|results| (name, results)));
         }
         self.file.save(&self.state).await;

@@ -1,14 +1,21 @@
 //! `check-config`: a startup that stops before serving, so it reports the same errors as a startup
 //! or a reload.
 
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use prometheus::Registry;
 
 use super::wiring::Wiring;
-use crate::config::{Config, ConfigError, Warning};
+use crate::config::{Config, ConfigError, HttpClientConfig, LoneFile, Warning};
 use crate::daemon::actor::mailbox::EngineHandle;
-use crate::daemon::{Options, SIDECAR_ADDRESS, clock};
+use crate::daemon::backup::alertmanagers::logs::state_reader;
+use crate::daemon::{Options, SIDECAR_ADDRESS, clock, cluster};
+use crate::discovery::check_targets_file;
+use crate::net::{ListenAddress, WebSettings, group_id};
+use crate::remote::prometheus::Client;
 
 /// A configuration that tocsin would start with.
 #[derive(Debug)]
@@ -25,17 +32,84 @@ pub struct CheckedConfig {
 ///
 /// The error that a startup or a reload would fail with.
 pub fn check(options: &Options) -> anyhow::Result<CheckedConfig> {
-    let (engine, _commands) = EngineHandle::new();
-    let registry = Registry::new();
-    // Without a name, one would be chosen and written to the data directory.
-    let options = Options { fallback_name: Some(Arc::from("check")), ..options.clone() };
-    let mut wiring =
-        Wiring::new(&options, &engine, vec![SIDECAR_ADDRESS], "http://localhost", &registry)?;
+    let mut wiring = wire(options)?;
     wiring.coordinator.reload(clock::now())?;
-    if let Some(error) = wiring.coordinator.current().tenant_error() {
-        return Err(ConfigError::UnknownTenant(error).into());
-    }
+    let config = Arc::clone(wiring.coordinator.current());
+    check_tenants(&config)?;
 
     let warnings = wiring.delivery.borrow().warnings.clone();
-    Ok(CheckedConfig { config: Arc::clone(wiring.coordinator.current()), warnings })
+    Ok(CheckedConfig { config, warnings })
+}
+
+/// Like [`check`], for a running tocsin. It logs nothing about a configuration that does not apply.
+pub(super) fn check_quietly(options: &Options) -> anyhow::Result<()> {
+    let config = wire(options)?.coordinator.validate(&[])?;
+    Ok(check_tenants(&config)?)
+}
+
+/// Checks a file as the part that reads it would.
+///
+/// # Errors
+///
+/// That part would reject the file.
+pub fn check_alone(path: &Path, kind: LoneFile) -> anyhow::Result<()> {
+    match kind {
+        LoneFile::Targets => check_targets_file(path).map_err(anyhow::Error::msg),
+        LoneFile::Web => Ok(WebSettings::read(Some(path)).map(drop)?),
+    }
+}
+
+/// Builds what a startup builds from the flags alone, and from the files that no reload applies.
+pub(super) fn check_flags(options: &Options) -> anyhow::Result<()> {
+    if let Some(group) = &options.socket_group {
+        let has_socket =
+            options.listen_addresses.iter().any(|it| matches!(it, ListenAddress::Unix(_)));
+        if has_socket || !options.is_standalone() {
+            group_id(group).context("--web.socket-group")?;
+        }
+    }
+    if options.heartbeat_url.is_some() || options.heartbeat_url_file.is_some() {
+        options.heartbeat_http_config.as_deref().map(HttpClientConfig::load).transpose()?;
+    }
+    if let Some(url) = &options.prometheus_url {
+        Client::new(url, options.prometheus_http_config.as_deref())?;
+    }
+    if options.confirm {
+        state_reader(options)?;
+    }
+    if options.cluster.is_enabled() {
+        cluster::peer_options(options, false, None)?;
+    }
+    Ok(())
+}
+
+fn wire(options: &Options) -> anyhow::Result<Wiring> {
+    // Without a name, one would be chosen and written to the data directory.
+    let options = Options { fallback_name: Some(Arc::from("check")), ..options.clone() };
+    let options = options.with_implied_cluster();
+    check_flags(&options)?;
+
+    let (engine, _commands) = EngineHandle::new();
+    Wiring::new(&options, &engine, listeners(&options), "http://localhost", &Registry::new())
+}
+
+/// The TCP addresses that a sidecar would listen on, as far as they are known without DNS.
+fn listeners(options: &Options) -> Vec<SocketAddr> {
+    if options.listen_addresses.is_empty() || options.systemd_socket {
+        return vec![SIDECAR_ADDRESS];
+    }
+    let addresses = options.listen_addresses.iter().filter_map(|address| {
+        let ListenAddress::Tcp { host, port } = address else { return None };
+        let ip = match host.as_str() {
+            "" => Ipv4Addr::UNSPECIFIED.into(),
+            "localhost" => Ipv4Addr::LOCALHOST.into(),
+            host => host.parse().ok()?,
+        };
+        Some(SocketAddr::new(ip, *port))
+    });
+    addresses.collect()
+}
+
+fn check_tenants(config: &Config) -> Result<(), ConfigError> {
+    config.tenant_error().map_or(Ok(()), |error| Err(ConfigError::UnknownTenant(error)))
 }

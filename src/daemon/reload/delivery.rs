@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::external_url::ExternalUrl;
+use super::outline::Outlines;
 use super::template_files::load_templates;
 use super::warnings;
 use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError, TocsinFile, Warning};
@@ -16,6 +17,7 @@ use crate::daemon::storage::fallback_name;
 use crate::daemon::{Options, clock};
 use crate::engine::{self, EntryDefinition, Mode, Plan, PlanDefinition, Root};
 use crate::history::Rules;
+use crate::model::IntegrationId;
 use crate::notify::{Integration, NotifyContext, build_receiver_integrations};
 use crate::template::Zone;
 
@@ -41,6 +43,8 @@ pub(crate) struct PreparedDelivery {
     pub(crate) confirmed_entries: Option<Vec<EntryDefinition>>,
     /// Problems in any config file that do not prevent startup.
     pub(crate) warnings: Vec<Warning>,
+    /// What the next startup needs if one of the optional files is invalid by then.
+    pub(crate) outlines: Arc<Outlines>,
 }
 
 /// Publishes the configuration. A backup for the Alertmanagers that Prometheus lists has a second
@@ -58,6 +62,8 @@ struct Versions {
     is_proven: bool,
     /// The name in the group keys, once a configuration has needed one.
     name: Option<Arc<str>>,
+    /// Those of the last run. They are read only if a file is invalid at startup.
+    outlines: Arc<Outlines>,
 }
 
 impl DeliverySwitch {
@@ -71,6 +77,14 @@ impl DeliverySwitch {
 
     pub(crate) fn name(&self) -> Option<Arc<str>> {
         self.versions().name.clone()
+    }
+
+    pub(super) fn outlines(&self) -> Arc<Outlines> {
+        Arc::clone(&self.versions().outlines)
+    }
+
+    pub(super) fn set_outlines(&self, outlines: Outlines) {
+        self.versions().outlines = Arc::new(outlines);
     }
 
     /// Changes the name in the group keys, without reading the files again.
@@ -118,6 +132,10 @@ pub(crate) fn subscribe(
     let subscribed = (switch.subscribe(), Arc::clone(&switch));
 
     coordinator.subscribe(move |config: &Arc<Config>| {
+        if config.prometheus.is_none() && config.second_root.is_some() {
+            return Err(LOCAL_ROUTES_ALONE.into());
+        }
+        let outlines = switch.outlines();
         let entries = || {
             let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
             entries.map(EntryDefinition::from).collect()
@@ -128,7 +146,8 @@ pub(crate) fn subscribe(
             }
             Some(file) => {
                 let mut definition =
-                    define(config, file, &options, || switch.resolve_name(&options));
+                    define(config, file, &options, &outlines, || switch.resolve_name(&options));
+                outlines.hold(config, &mut definition);
                 let has_local_routes = definition.options.local_name.is_some();
                 if definition.options.fallback_name.is_some()
                     || (has_local_routes && options.copy_silences)
@@ -137,7 +156,7 @@ pub(crate) fn subscribe(
                 }
                 let prepared =
                     prepare(config, file, definition, &external_url, options.allow_exec)?;
-                PreparedDelivery { rules: Rules::of(config, prepared.plan.clone()), ..prepared }
+                PreparedDelivery { rules: rules_of(config, prepared.plan.as_ref()), ..prepared }
             }
         };
 
@@ -148,6 +167,7 @@ pub(crate) fn subscribe(
             tocsin: config.tocsin.clone(),
             confirmed_entries: options.confirm.then(entries),
             warnings,
+            outlines: Arc::new(outlines.updated(config, &options)),
             ..prepared
         });
         let unproven = prepared.unproven()?.map(Arc::new);
@@ -175,11 +195,25 @@ pub(crate) fn subscribe(
     subscribed
 }
 
+const LOCAL_ROUTES_ALONE: &str = "--delivery.local-routes needs Alertmanagers to forward to, but \
+    tocsin is in standalone mode. Pass a prometheus.yml with --config.file, or move the local routes \
+    into the alertmanager.yml";
+
+/// A stand-in lacks the positions of its file's rules.
+fn rules_of(config: &Config, plan: Option<&Arc<Plan>>) -> Rules {
+    if config.roots().any(|file| config.is_disabled(file.route.position.file())) {
+        Rules::of(config, None).for_plan(plan)
+    } else {
+        Rules::of(config, plan.cloned())
+    }
+}
+
 /// `file` is the first root, and `name` gives the name in the group keys.
 fn define(
     config: &Config,
     file: &AlertmanagerFile,
     options: &Options,
+    outlines: &Outlines,
     name: impl Fn() -> Arc<str>,
 ) -> PlanDefinition {
     if let Some(local) = &config.second_root {
@@ -188,8 +222,8 @@ fn define(
             hides_copies: !options.copy_silences,
             ..options.backup(name())
         };
-        let mut definition = PlanDefinition::from_config(file, flags);
-        definition.add_root(PlanDefinition::from_config(local, engine::Options::default()));
+        let mut definition = outlines.routes(config, file, flags);
+        definition.add_root(outlines.routes(config, local, engine::Options::default()));
         return definition;
     }
 
@@ -199,7 +233,7 @@ fn define(
         (DeliveryMode::Always, true) => options.local_routes(name()),
         (DeliveryMode::Shadow, _) | (_, false) => options.delivery(),
     };
-    PlanDefinition::from_config(file, flags)
+    outlines.routes(config, file, flags)
 }
 
 fn prepare(
@@ -235,7 +269,8 @@ fn prepare(
     let mut integrations = Vec::new();
     let mut unrouted = Vec::new();
     config.tocsin.iter().for_each(|file| definition.extend(file));
-    for receiver in config.receivers() {
+    let held = definition.options.held_receivers.clone();
+    for receiver in config.receivers().filter(|it| !held.contains(it.name.as_str())) {
         let built =
             build_receiver_integrations(receiver, &contexts[config.root_of(&receiver.name)]);
         if is_needed(config, &receiver.name) {
@@ -344,7 +379,15 @@ impl PreparedDelivery {
 
     fn with_plan(&self, definition: PlanDefinition) -> Result<Self, SubscriberError> {
         let plan = Some(Arc::new(Plan::new(definition)?));
-        Ok(Self { rules: Rules::of(&self.config, plan.clone()), plan, ..self.clone() })
+        Ok(Self { rules: rules_of(&self.config, plan.as_ref()), plan, ..self.clone() })
+    }
+
+    /// The integrations of the disabled files. They are not built, but their state must be kept.
+    pub(crate) fn held_integrations(&self) -> impl Iterator<Item = &IntegrationId> {
+        let receivers = self.plan.iter().flat_map(|plan| {
+            plan.options().held_receivers.iter().filter_map(|name| plan.receiver(name))
+        });
+        receivers.flat_map(|receiver| receiver.integrations.iter().map(|(id, _)| id))
     }
 
     /// Returns true for a backup or a shadow. Cluster peers must not wait for either.

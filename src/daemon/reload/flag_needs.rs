@@ -11,6 +11,7 @@ enum Need {
     LocalRoutes,
     BackupOrLocalRoutes,
     Confirmation,
+    Pagers,
     /// Confirmation reads the Alertmanagers' cluster ports.
     ReceiversOrConfirmation,
 }
@@ -26,6 +27,7 @@ const NEEDS: &[(&str, Need)] = &[
     ("delivery.fallback-name", Need::BackupOrLocalRoutes),
     ("delivery.fallback-on", Need::Backup),
     ("delivery.local", Need::Receivers),
+    ("delivery.must-page", Need::Pagers),
     ("dispatch.max-aggregation-groups", Need::Receivers),
     ("dispatch.start-delay", Need::Receivers),
     ("enable-feature=event-recorder", Need::Receivers),
@@ -50,6 +52,7 @@ impl Need {
             }
             Self::BackupOrLocalRoutes => has_both && mode != DeliveryMode::Shadow,
             Self::Confirmation => options.confirm,
+            Self::Pagers => options.pagers.is_some(),
             Self::ReceiversOrConfirmation => has_receivers || options.confirm,
         }
     }
@@ -61,6 +64,7 @@ impl Need {
             Self::LocalRoutes => "Alertmanagers and --delivery.local-routes",
             Self::BackupOrLocalRoutes => "a backup or local routes",
             Self::Confirmation => "--delivery.pagers or --delivery.confirm",
+            Self::Pagers => "--delivery.pagers",
             Self::ReceiversOrConfirmation => "receivers or --delivery.confirm",
         }
     }
@@ -68,13 +72,19 @@ impl Need {
 
 pub(super) fn check(options: &Options, config: &Config) -> Vec<Warning> {
     let mut warnings = Vec::new();
-    for flag in &options.given_flags {
+    for flag in options.sources.requests() {
         if let Some((_, need)) = NEEDS.iter().find(|(prefix, _)| flag.starts_with(prefix))
             && !need.is_met(options, config)
         {
             let message = format!("--{flag} needs {}; otherwise remove it", need.describe());
             warnings.push(Warning { code: WarningCode::NoEffect, position: None, message });
         }
+    }
+
+    for name in &options.sources.overridden {
+        let message =
+            format!("flags.{name} has no effect while the command line sets --{name}; remove one");
+        warnings.push(Warning { code: WarningCode::NoEffect, position: None, message });
     }
     warnings
 }

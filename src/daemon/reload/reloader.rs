@@ -8,44 +8,60 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::delivery::DeliverySwitch;
+use super::disabled::DisabledFile;
+use super::loader::Loader;
 use crate::config::{
     AlertmanagerConfig, Config, ConfigError, Coordinator, FileWatcher, ReloadStatus,
 };
-use crate::daemon::clock;
+use crate::daemon::Options;
 use crate::daemon::host::systemd;
 use crate::net::blocking::run_blocking;
 
 const TENANT_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 const MAX_QUEUED_RELOADS: usize = 16;
-/// How often the files are polled, for file systems that do not report changes.
-const FILE_POLL_INTERVAL: Duration = Duration::from_secs(30);
 
 type Request = oneshot::Sender<Result<(), String>>;
+
+/// How the running configuration differs from the files.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Status {
+    pub(crate) reload: ReloadStatus,
+    pub(crate) disabled: Vec<DisabledFile>,
+    /// The flags that have changed in their file since startup.
+    pub(crate) restart_needed: Vec<String>,
+    /// The keys of `flags` that the command line overrides.
+    pub(crate) overridden: Vec<String>,
+}
+
+impl Status {
+    /// Why the last reload failed, or else why a file is disabled.
+    pub(crate) fn error(&self) -> Option<&ConfigError> {
+        self.reload.last_error.as_ref().or_else(|| Some(&self.disabled.first()?.error))
+    }
+}
 
 /// Requests reloads and reports the status of the last one.
 #[derive(Debug, Clone)]
 pub(crate) struct Reloader {
     requests: mpsc::Sender<Request>,
-    status: watch::Receiver<Arc<ReloadStatus>>,
+    status: watch::Receiver<Arc<Status>>,
 }
 
 impl Reloader {
-    /// Loads the first configuration and starts the task. Fails if the configuration is invalid.
-    /// The web configuration is watched too, because no reload succeeds while it is broken.
-    pub(crate) fn start(
-        mut coordinator: Coordinator,
-        auto_reload: bool,
-        web_config_file: Option<&PathBuf>,
+    /// Loads the first configuration and starts the task. Fails if tocsin cannot run with it.
+    pub(crate) async fn start(
+        coordinator: Coordinator,
+        options: &Options,
+        delivery: Arc<DeliverySwitch>,
     ) -> Result<Self, ConfigError> {
-        let watched = coordinator.paths().iter().chain(web_config_file).cloned().collect();
-        let mut watcher = auto_reload.then(|| FileWatcher::new(watched, FILE_POLL_INTERVAL));
-        load(&mut coordinator, watcher.as_mut())?;
+        let loader = Loader::start(coordinator, options, delivery).await?;
         let (requests, receiver) = mpsc::channel(MAX_QUEUED_RELOADS);
-        let (publish, status) = watch::channel(Arc::new(coordinator.status().clone()));
+        let (publish, status) = watch::channel(Arc::new(loader.status.clone()));
         // Reading a file can hang, so the task gets its own thread.
         let runtime = tokio::runtime::Handle::current();
-        let task = run(coordinator, watcher, receiver, publish);
+        let task = run(loader, receiver, publish);
         tokio::task::spawn_blocking(move || runtime.block_on(task));
         Ok(Self { requests, status })
     }
@@ -58,16 +74,15 @@ impl Reloader {
         response.await.unwrap_or_else(|_stopped| Err(stopping()))
     }
 
-    pub(crate) fn status(&self) -> Arc<ReloadStatus> {
+    pub(crate) fn status(&self) -> Arc<Status> {
         Arc::clone(&self.status.borrow())
     }
 }
 
 async fn run(
-    mut coordinator: Coordinator,
-    mut watcher: Option<FileWatcher>,
+    mut loader: Loader,
     mut requests: mpsc::Receiver<Request>,
-    publish: watch::Sender<Arc<ReloadStatus>>,
+    publish: watch::Sender<Arc<Status>>,
 ) {
     let mut hangups = signal(SignalKind::hangup()).ok();
     loop {
@@ -77,17 +92,17 @@ async fn run(
                 None => return,
             },
             () = next_sighup(&mut hangups) => (None, Vec::new()),
-            changed = changed(&mut watcher) => (None, changed),
-            () = tenants_readable(Arc::clone(coordinator.current())) => (None, Vec::new()),
+            changed = changed(&mut loader.watcher) => (None, changed),
+            () = tenants_readable(Arc::clone(loader.coordinator.current())) => (None, Vec::new()),
         };
 
         // The watcher is updated before the reload, so that an edit during the reload triggers
         // another one.
-        if let Some(watcher) = &mut watcher {
+        if let Some(watcher) = &mut loader.watcher {
             watcher.mark_read();
         }
-        let result = reload(&mut coordinator, watcher.as_mut(), &changed);
-        publish.send_replace(Arc::new(coordinator.status().clone()));
+        let result = reload(&mut loader, &changed);
+        publish.send_replace(Arc::new(loader.status.clone()));
 
         if let Some(request) = request {
             // The client may have gone.
@@ -113,30 +128,10 @@ async fn tenants_readable(config: Arc<Config>) {
     }
 }
 
-/// Watches the files that a rejected configuration names too: the fix may be in one of them.
-fn load(
-    coordinator: &mut Coordinator,
-    watcher: Option<&mut FileWatcher>,
-) -> Result<(), ConfigError> {
-    coordinator.reload_with(clock::now(), |config| {
-        let Some(watcher) = watcher else { return };
-        watcher.set_referenced(config.tenant_files());
-        if config.alertmanager.is_some() {
-            watcher
-                .set_patterns(&Vec::from_iter(config.roots().flat_map(|it| it.templates.clone())));
-        }
-    })
-}
-
-fn reload(
-    coordinator: &mut Coordinator,
-    watcher: Option<&mut FileWatcher>,
-    changed: &[PathBuf],
-) -> Result<(), String> {
+fn reload(loader: &mut Loader, changed: &[PathBuf]) -> Result<(), String> {
     systemd::reloading();
     tracing::info!(component = "configuration", ?changed, "Loading configuration file");
-    let result = load(coordinator, watcher);
-    match &result {
+    match loader.reload() {
         Ok(()) => {
             tracing::info!(component = "configuration", "Completed loading of configuration file");
         }
@@ -148,8 +143,12 @@ fn reload(
             );
         }
     }
+    if !loader.status.restart_needed.is_empty() {
+        let flags = loader.status.restart_needed.join(", ");
+        tracing::warn!(component = "configuration", flags, "Flags have changed; restart needed");
+    }
     systemd::ready();
-    result.map_err(|error| error.to_string())
+    loader.status.error().map_or(Ok(()), |error| Err(error.to_string()))
 }
 
 /// The warning for a configuration that neither forwards nor notifies.

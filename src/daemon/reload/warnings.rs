@@ -42,6 +42,8 @@ pub(super) fn collect(
         checker.template_files(file, templates);
     }
 
+    // These would be about a stand-in.
+    warnings.retain(|it| !it.position.as_ref().is_some_and(|at| config.is_disabled(at.file())));
     warnings.iter_mut().for_each(|warning| warning.message = config.redact(&warning.message));
     if !config.delivers() {
         let code = WarningCode::NoDelivery;

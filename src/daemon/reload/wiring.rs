@@ -60,6 +60,7 @@ impl Wiring {
             Box::new(|name| std::env::var(name).ok()),
         )
         .with_local_routes(options.local_routes.clone())
+        .with_flags_in(options.sources.command_line.config_files())
         .with_matcher_mode(options.features.matcher_mode)
         .with_default_prometheus(implied)
         .with_expand_env(options.expand_env);

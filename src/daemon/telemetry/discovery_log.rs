@@ -23,7 +23,7 @@ pub(crate) async fn watch(
     reloader: Reloader,
     mut active: watch::Receiver<Vec<Destination>>,
 ) {
-    let forwards = reloader.status().forwards;
+    let forwards = reloader.status().reload.forwards;
     if forwards {
         let found = async { drop(active.wait_for(|active| !active.is_empty()).await) };
         if tokio::time::timeout(CHECK_INTERVAL, found).await.is_ok() {
@@ -41,7 +41,7 @@ pub(crate) async fn watch(
 
     let mut was_empty = false;
     loop {
-        let is_empty = reloader.status().forwards && active.borrow().is_empty();
+        let is_empty = reloader.status().reload.forwards && active.borrow().is_empty();
         match (was_empty, is_empty) {
             (false, true) => tracing::warn!(
                 component = "notifier",

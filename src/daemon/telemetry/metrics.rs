@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::log_queue;
 use super::stats::{DeliveryStats, EngineStats};
-use crate::config::ReloadStatus;
 use crate::daemon::expected_alerts::monitor::States;
+use crate::daemon::reload::reloader;
 use crate::daemon::storage::unreadable::UnreadableFiles;
 use crate::engine::SilentRuleEngine;
 use crate::journal::{Stats, Status};
@@ -124,10 +124,10 @@ pub(crate) fn store(families: &mut Families, stats: &EngineStats) {
     families.counter("tocsin_alerts_refused_total", help, stats.counters.rejected);
 }
 
-pub(crate) fn reload(families: &mut Families, status: &ReloadStatus) {
+pub(crate) fn reload(families: &mut Families, status: &reloader::Status) {
     let help = "1 if the latest reload succeeded, 0 if it failed and the previous configuration \
                 is active.";
-    let succeeded = status.last_error.is_none();
+    let (succeeded, status) = (status.error().is_none(), &status.reload);
     families.gauge("prometheus_config_last_reload_successful", help, succeeded);
     families.gauge("alertmanager_config_last_reload_successful", help, succeeded);
 

@@ -25,7 +25,7 @@ pub(super) fn read(path: &Path, position: &Position) -> Result<(Url, HttpClientC
         path: path.to_owned(),
         source,
     };
-    let file = std::fs::File::open(path).map_err(unreadable)?;
+    let file = text_file::open(path).map_err(unreadable)?;
     let text = text_file::read_from(file, MAX_FILE_BYTES).map_err(unreadable)?;
     let decoded =
         yaml::read(path, &text, |root| root.fields(|fields| current(fields, position))?);

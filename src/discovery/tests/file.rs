@@ -51,6 +51,26 @@ impl WatchedDirectory {
     }
 }
 
+/// As on NixOS, the link that changes is in neither the file's directory nor its target's.
+#[tokio::test]
+async fn a_change_behind_a_symlink_is_noticed() {
+    let mut watched = WatchedDirectory::start(&["etc/t.json"]);
+    fs::create_dir(watched.path("etc")).unwrap();
+    watched.swap("..1", OLD);
+    std::os::unix::fs::symlink("../..data/t.json", watched.path("etc/t.json")).unwrap();
+    watched.follower.expect(&["old:9093"]).await;
+
+    watched.put("..1/t.json", NEW);
+    watched.follower.expect(&["new:9093"]).await;
+
+    // Only a poll can find this.
+    watched.swap("..2", OLD);
+    tokio::time::pause();
+    tokio::time::advance(crate::config::FILE_POLL_INTERVAL).await;
+    tokio::time::resume();
+    watched.follower.expect(&["old:9093"]).await;
+}
+
 /// Rewrites, truncates and deletes files at random. The groups must always be those of the last
 /// valid version of each existing file.
 #[tokio::test]

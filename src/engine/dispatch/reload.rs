@@ -64,6 +64,7 @@ impl LocalDelivery {
         if let Some(old) = old {
             matched = self.unchanged_matches(&old, &plan);
             self.carry_over(&old, &plan, now);
+            self.release_held(&old, now);
         }
 
         for (id, counts) in &mut self.counts.integrations {
@@ -124,6 +125,18 @@ impl LocalDelivery {
         }
         for slot in self.dispatcher.slots() {
             if self.dispatcher.group(slot).is_some_and(|group| group.admitted) {
+                self.dispatcher.schedule(slot, Some(now));
+            }
+        }
+    }
+
+    /// Gives the groups that `old` has held their ticks back. One that is still held loses it again.
+    fn release_held(&mut self, old: &Plan, now: Timestamp) {
+        let is_held = |group: &AggregationGroup| {
+            group.admitted && group.next_flush.is_none() && old.holds(&group.options.receiver)
+        };
+        for slot in self.dispatcher.slots() {
+            if self.dispatcher.group(slot).is_some_and(is_held) {
                 self.dispatcher.schedule(slot, Some(now));
             }
         }

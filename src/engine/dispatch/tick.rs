@@ -49,7 +49,9 @@ impl LocalDelivery {
 
     /// Returns true, and postpones the tick, if the group may not flush yet.
     fn hold(&mut self, slot: GroupSlot, at: Timestamp) -> bool {
-        let Some(plan) = self.plan.as_ref().filter(|_| !self.is_suspended) else {
+        let receiver = self.dispatcher.group(slot).map(|group| &group.options.receiver);
+        let plan = self.plan.as_ref().filter(|plan| !receiver.is_some_and(|it| plan.holds(it)));
+        let Some(plan) = plan.filter(|_| !self.is_suspended) else {
             self.dispatcher.schedule(slot, None);
             return true;
         };

@@ -1,7 +1,7 @@
 //! The configuration as plain data, without secrets or message templates. The journal stores it as
 //! JSON, so that a replay uses the configuration that was in effect.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -190,6 +190,10 @@ pub struct Options {
     /// `--delivery.local=shadow`: decide everything, but send nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
+    /// The receivers of a file that was invalid at startup. Their groups keep their alerts, and do
+    /// not flush.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub held_receivers: BTreeSet<Arc<str>>,
     /// `--cluster.peer-timeout`: how long each peer waits for the one before it.
     pub peer_timeout: Duration,
     /// The limit on concurrent notification requests, derived from the limit on open files.
@@ -224,6 +228,7 @@ impl Default for Options {
             dead_mans_switches: Vec::new(),
             hides_copies: false,
             shadow: false,
+            held_receivers: BTreeSet::new(),
             peer_timeout: Duration::from_secs(15),
             max_requests: usize::MAX,
         }

@@ -188,6 +188,12 @@ impl Plan {
         self.receivers.get(name)
     }
 
+    /// See [`Options::held_receivers`].
+    #[must_use]
+    pub(crate) fn holds(&self, receiver: &str) -> bool {
+        self.options().held_receivers.contains(receiver)
+    }
+
     /// The escalations that routes lead to. One may appear several times.
     pub fn escalations(&self) -> impl Iterator<Item = &Arc<Escalation>> {
         self.routes.with_derived().filter_map(|route| route.options.escalation.as_ref())

@@ -1,4 +1,5 @@
 use std::fmt;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -17,6 +18,35 @@ pub enum ListenAddress {
     },
     /// The path of a Unix stream socket.
     Unix(PathBuf),
+}
+
+impl ListenAddress {
+    /// Rejects addresses that no host can bind together.
+    pub(crate) fn check_all(addresses: &[Self]) -> Result<(), NetError> {
+        for (index, address) in addresses.iter().enumerate() {
+            let bad = |reason| NetError::ListenAddress { address: address.to_string(), reason };
+            if addresses[..index].iter().any(|it| it.covers(address) || address.covers(it)) {
+                return Err(bad("it overlaps an earlier --web.listen-address: remove one"));
+            }
+            if let Self::Unix(path) = address
+                && std::os::unix::net::SocketAddr::from_pathname(path).is_err()
+            {
+                return Err(bad("a socket's path can have at most 107 bytes"));
+            }
+        }
+        Ok(())
+    }
+
+    fn covers(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Tcp { host, port }, Self::Tcp { host: other_host, port: other_port }) => {
+                let has_all_ipv4 = host == "0.0.0.0" && other_host.parse::<Ipv4Addr>().is_ok();
+                let has_host = host.is_empty() || host == other_host || has_all_ipv4;
+                *port != 0 && port == other_port && has_host
+            }
+            _ => self == other,
+        }
+    }
 }
 
 impl FromStr for ListenAddress {

@@ -175,7 +175,7 @@ async fn expected_alerts_work_and_the_other_keys_need_receivers() {
     let schema = include_str!("../../../schemas/tocsin.schema.json");
     let schema: Value = serde_json::from_str(schema).expect("JSON");
     let keys = schema["properties"].as_object().expect("the keys").keys();
-    for key in keys.filter(|key| *key != "expected_alerts") {
+    for key in keys.filter(|key| !["expected_alerts", "flags"].contains(&key.as_str())) {
         tocsin.set_file("more.yml", &format!("{jobs}\n{key}: [{{}}]"));
         let (code, text) = run(&tocsin, "check-config prometheus.yml more.yml").await;
         let is_explained =

@@ -1,7 +1,10 @@
 //! Reading, validating and reloading the config files.
 
+mod agreement;
+mod disabled;
 mod examples;
 mod expand_env;
+mod flags;
 mod legacy;
 mod regexes;
 mod reload;

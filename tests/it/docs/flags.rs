@@ -1,4 +1,4 @@
-//! Generates the page of flags from what `--help` prints.
+//! Generates the page of flags from what `--help` prints, and the schema's keys from the same definition.
 
 use std::process::Command;
 
@@ -6,6 +6,7 @@ use super::markdown::{read, root};
 use crate::harness::binary;
 
 const PAGE: &str = "docs/reference/flags.md";
+const SCHEMA: &str = "schemas/tocsin.schema.json";
 const UPDATE: &str = "UPDATE_DOCS=1 cargo test --test it docs::flags";
 
 /// The help of a command, such as `tocsin alert add`.
@@ -72,4 +73,37 @@ fn the_page_of_flags_is_current() {
         std::fs::write(root().join(PAGE), &generated).expect("the page");
     }
     assert!(read(PAGE) == generated, "{PAGE} differs from --help. Run: {UPDATE}");
+}
+
+/// One line of the schema for each flag of the server.
+fn schema_keys() -> String {
+    let command = tocsin::command();
+    let lines = command.get_arguments().map(|flag| {
+        let definition = match (flag.get_action(), flag.get_value_names()) {
+            (clap::ArgAction::Append, _) => "flag_values",
+            (_, Some([name])) if name == "BOOL" => "boolean",
+            _ => "flag_value",
+        };
+        let name = flag.get_long().expect("a name");
+        let help = serde_json::json!(flag.get_help().expect("a description").to_string());
+        format!(
+            r##"        "{name}": {{"$ref": "#/definitions/{definition}", "description": {help}}}"##
+        )
+    });
+    Vec::from_iter(lines).join(",\n")
+}
+
+#[test]
+fn the_schema_has_the_current_flags() {
+    let schema = read(SCHEMA);
+    let generated = schema.find(UPDATE).expect("the flags' definition");
+    let opening = "\"properties\": {";
+    let start = generated + schema[generated..].find(opening).expect("its keys") + opening.len();
+    let end = start + schema[start..].find("\n      }").expect("their end");
+
+    let current = format!("{}\n{}{}", &schema[..start], schema_keys(), &schema[end..]);
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        std::fs::write(root().join(SCHEMA), &current).expect("the schema");
+    }
+    assert!(read(SCHEMA) == current, "{SCHEMA} differs from the flags. Run: {UPDATE}");
 }

@@ -284,7 +284,7 @@ async fn a_missing_tenant_file_fails_a_reload_and_holds_the_alerts_at_startup() 
     std::fs::remove_file(tocsin.directory().join("tenant")).expect("a removable file");
     let (status, cause) = tocsin.reload().await;
     assert!(status == 500 && cause.contains("tenant"), "{status} {cause}");
-    wait_for_finding(&tocsin, "after a restart an entry's alerts would wait").await;
+    wait_for_finding(&tocsin, "the last reload failed").await;
 
     tocsin.crash_and_restart().await;
     for tenant in ["typo", "unknown"] {

@@ -2,6 +2,7 @@
 //! notifications.
 
 use std::net::TcpListener;
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 use std::time::Duration;
@@ -145,11 +146,13 @@ async fn requests_are_served_while_the_web_config_and_the_key_hang() {
         .with_client(client(&servers, None), "https")
         .start()
         .await;
+    // Reading a pipe blocks while its writer is open. tocsin would reject a FIFO at once.
+    let (pipe, _writer) = std::io::pipe().expect("a pipe");
+    let pipe = format!("/proc/{}/fd/{}", std::process::id(), pipe.as_raw_fd());
     for (file, name) in [("server.key", "the TLS files"), ("web.yml", "--web.config.file")] {
-        // Opening a pipe without a writer blocks.
-        let mut replace = tokio::process::Command::new("sh");
-        replace.args(["-ec", "mkfifo pipe; mv pipe $0", file]).current_dir(tocsin.directory());
-        assert!(replace.status().await.expect("a shell").success());
+        let link = tocsin.directory().join("link");
+        std::os::unix::fs::symlink(&pipe, &link).expect("a link");
+        std::fs::rename(link, tocsin.directory().join(file)).expect("a rename");
         for _ in 0..3 {
             assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
         }

@@ -54,6 +54,8 @@ impl EngineTask {
         }
 
         let expected = prepared.tocsin.as_ref().map_or(&[][..], |file| &file.expected_alerts);
+        let held = expected.iter().filter(|it| prepared.config.is_disabled(it.position.file()));
+        self.deps.expected_alerts.hold(held.map(|it| it.name.clone()));
         let resolved = self.deps.expected_alerts.configure(now, expected);
         self.publish_expected_alerts();
         self.raise_missing_alerts(now, resolved);

@@ -246,6 +246,7 @@ pub(super) fn plan() -> Plan {
             must_page: Vec::new(),
             dead_mans_switches: Vec::new(),
             hides_copies: false,
+            held_receivers: std::collections::BTreeSet::new(),
             shadow: true,
             peer_timeout: secs(15),
             max_requests: 512,

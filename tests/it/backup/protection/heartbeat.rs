@@ -171,8 +171,9 @@ async fn the_forwarding_check_shows_a_failed_reload_until_the_file_is_repaired()
     let tocsin = builder.flag("--config.file=jobs.yml").start().await;
 
     tocsin.set_file("jobs.yml", "expected_alerts: [{name: a, matchers: [b=c], within: 27 hours}]");
-    let warning = "Forwarding works, with warnings\n\n! Configuration  the last reload failed";
+    let warning = "Forwarding works, with warnings\n\n✗ Configuration  the last reload failed";
     assert_forwarding(&tocsin, &switch, warning, true).await;
+    wait_for_check(&tocsin, 1, &["FAILED  the last reload failed", "✗ Configuration"]).await;
 
     tocsin.set_file("jobs.yml", "expected_alerts:");
     assert_forwarding(&tocsin, &switch, "Forwarding works\n\n✓ Alertmanagers", true).await;

@@ -33,14 +33,14 @@ async fn a_quote_that_never_parsed_is_named_too() {
 }
 
 #[tokio::test]
-async fn a_failed_reload_is_a_warning_about_the_configuration() {
+async fn a_failed_reload_fails_the_check() {
     let sink = Sink::start().await;
     let tocsin = TocsinBuilder::new(&paging(&sink, "/pager")).start().await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
     tocsin.set_config("route: {receiver: missing}\n");
     assert_eq!(tocsin.reload().await.0, 500);
-    let lines = ["! Configuration  the last reload failed", "✓ Storage        durable\n"];
-    let printed = wait_for_check(&tocsin, 0, &lines).await;
+    let lines = ["✗ Configuration  the last reload failed", "✓ Storage        durable\n"];
+    let printed = wait_for_check(&tocsin, 1, &lines).await;
     assert!(printed.contains("prometheus.yml:1:") && printed.contains("missing"), "{printed}");
 }
 

@@ -25,6 +25,14 @@ async fn flag_values_that_alertmanager_accepts_are_accepted() {
         "--auto-gomemlimit",
         "--auto-gomemlimit.refresh-interval=1m",
         "--enable-feature=muted-alerts-in-nflog",
+        "--api.connect.unary-concurrency=-1",
+        "--api.connect.stream-concurrency=8",
+        "--api.connect.unary-timeout=-1s",
+        "--api.connect.stream-idle-timeout=0",
+        "--api.connect.stream-lifetime=1.5h",
+        "--api.connect.read-max-bytes=4194304",
+        "--api.connect.send-max-bytes=0",
+        "--api.connect.max-request-body-bytes=4194304",
     ];
     let port = free_port();
     let builder = TocsinBuilder::new(CONFIG)

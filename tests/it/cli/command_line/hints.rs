@@ -22,7 +22,6 @@ async fn the_message_names_the_mistake() {
         ("rejected retry Export", 0, r#"matches {alertname="Export"}"#),
         ("history list", 0, r#"matches {alertname="list"}"#),
         ("report weekly", 0, r#"matches {alertname="weekly"}"#),
-        ("check-config --config.file=a.yml", 2, "`tocsin check-config FILE`"),
     ] {
         let output = run(line).await;
         assert_eq!(output.status.code(), Some(code), "{line}: {output:?}");

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 pub(crate) use self::port::cluster_listen_address;
 pub(crate) use self::summary::Summary;
-pub(crate) use self::task::ConfirmTask;
+pub(crate) use self::task::{ConfirmTask, state_reader};
 use crate::config::{Config, Coordinator};
 use crate::daemon::Options;
 

@@ -44,6 +44,12 @@ pub(crate) struct ConfirmTask {
     summary: watch::Sender<Arc<Summary>>,
 }
 
+/// Opens no connection.
+pub(crate) fn state_reader(options: &Options) -> anyhow::Result<StateReader> {
+    let tls = options.cluster.tls_config.as_deref().map(cluster::tls).transpose()?;
+    Ok(StateReader::new(&options.cluster.label, tls, options.cluster.tcp_timeout())?)
+}
+
 impl ConfirmTask {
     /// Returns `None` without `--delivery.confirm`. Opens no connection.
     pub(crate) fn new(
@@ -56,8 +62,7 @@ impl ConfirmTask {
             return Ok(None);
         }
 
-        let tls = options.cluster.tls_config.as_deref().map(cluster::tls).transpose()?;
-        let reader = StateReader::new(&options.cluster.label, tls, options.cluster.tcp_timeout())?;
+        let reader = state_reader(options)?;
         Ok(Some(Self {
             engine: engine.clone(),
             upstream: Arc::clone(upstream),
