@@ -124,13 +124,13 @@ installed() {
   ls /usr/share/doc/tocsin/{copyright,NOTICE,THIRD-PARTY-LICENSES,runbooks.md} >/dev/null
   ls /usr/share/tocsin/schemas/{tocsin.schema,tests.schema,openapi}.json >/dev/null
   systemd-analyze verify --man=no /usr/lib/systemd/system/tocsin.{service,socket}
-  tocsin check-config /etc/tocsin/{prometheus,jobs,routes}.yml
+  tocsin check-config /etc/tocsin/tocsin.yml --delivery.local-routes=/etc/tocsin/routes.yml
   tocsin demo --write /tmp/demo >/dev/null
   rm -f /tmp/demo/{fallback,tocsin}.yml
   cp -r /tmp/demo/. /etc/tocsin
   [ "$(stat -c %a:%U /etc/tocsin/{fallback,routes}.yml | uniq)" = 600:tocsin ]
   echo '# edited' | tee -a /etc/tocsin/*.yml
-  echo 'LOCAL_ROUTES="--delivery.local-routes=/etc/tocsin/alertmanager.yml --log.level=error"' >>/etc/default/tocsin
+  sed -i 's/^flags:$/&\n  delivery.local-routes: alertmanager.yml\n  log.level: error/' /etc/tocsin/tocsin.yml
   sha256sum /etc/default/tocsin /etc/tocsin/*.yml >/tmp/edited
   start
   tocsin demo --stand-ins </dev/null
@@ -152,7 +152,7 @@ installed() {
   [ -n "$(ls /var/lib/tocsin)" ]
   if [ "$1" = deb ]; then
     dpkg -P tocsin
-    for path in /var/{lib,spool}/tocsin /etc/default/tocsin /etc/tocsin/{alertmanagers,fallback,jobs,prometheus,routes}.yml; do [ ! -e "$path" ]; done
+    for path in /var/{lib,spool}/tocsin /etc/default/tocsin /etc/tocsin/{alertmanagers,fallback,jobs,prometheus,routes,tocsin}.yml; do [ ! -e "$path" ]; done
     ! getent passwd tocsin
   fi
 }

@@ -40,4 +40,4 @@ else
   systemctl enable tocsin.socket tocsin
   systemctl restart tocsin
 fi
-echo "Installed tocsin. Its flags are in /etc/default/tocsin, and its files in /etc/tocsin."
+echo "Installed tocsin. Its settings are in /etc/tocsin, and its command line in /etc/default/tocsin."

@@ -19,11 +19,16 @@ install -d -m 700 -o tocsin -g tocsin /var/lib/tocsin
 exists /var/spool/tocsin || install -d -m 3733 -o tocsin -g tocsin /var/spool/tocsin
 
 # The group tocsin is for users who push to the socket, so it must not read the secrets.
-for name in fallback.yml heartbeat.url routes.yml tocsin.yml; do
+for name in fallback.yml heartbeat.url routes.yml; do
   create /etc/tocsin/$name $name 600 tocsin
 done
 create /etc/default/tocsin default 644 root
 create /etc/tocsin/jobs.yml jobs.yml 644 root
+
+# An older host has its flags in /etc/default/tocsin. The check would warn of flags in a file that it does not load.
+if grep -qs '^[^#]*/etc/tocsin/tocsin.yml' /etc/default/tocsin; then
+  create /etc/tocsin/tocsin.yml tocsin.yml 600 tocsin
+fi
 
 # An existing prometheus.yml may not read the discovery file. Editing that file would then do nothing.
 if ! exists /etc/tocsin/prometheus.yml; then

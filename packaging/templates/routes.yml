@@ -1,4 +1,4 @@
-# Local routes, in the format of alertmanager.yml. They apply once /etc/default/tocsin sets LOCAL_ROUTES.
+# Local routes, in the format of alertmanager.yml. They apply once tocsin.yml sets delivery.local-routes.
 route:
   receiver: local
   group_by: [alertname]

@@ -102,7 +102,7 @@ set_up_forwarding() {
 # Edits the file $1 as the guide says, so that it contains $2.
 save() {
   case $1 in
-    '/etc/default/tocsin, additions') sudo tee -a /etc/default/tocsin <<<"$2" ;;
+    '/etc/tocsin/tocsin.yml, additions') sudo python3 /share/checkout/tests/deployment/add_settings.py "${1%,*}" <<<"$2" ;;
     'alertmanager.yml, additions')
       grep '^    - ' <<<"$2" | sudo sed -i '/^  routes:$/r /dev/stdin' /etc/prometheus/alertmanager.yml
       sed -n '/^  - /p' <<<"$2" | sudo sed -i '/^receivers:$/r /dev/stdin' /etc/prometheus/alertmanager.yml

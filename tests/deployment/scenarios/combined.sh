@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The setup and the backup's recipe on one host, in three orders, with an Alertmanager that needs a password.
+# The setup and the backup's recipe on one host, in both orders and after an upgrade, with an Alertmanager that needs a password.
 
 credentials='basic_auth: {username: prometheus, password: PASSWORD}'
 
@@ -37,7 +37,7 @@ receivers:
 # The recipe's excerpt omits the credentials that Prometheus already has.
 add_the_backup_beside_alertmanager() {
   guide_configure_the_backup
-  "${1:-guide_set_the_flags}"
+  guide_set_the_flags
   guide_add_tocsin_to_prometheus
   sudo sed -i "/alertmanager-0/a \\      $credentials" /etc/prometheus/prometheus.yml
   guide_start_and_check
@@ -85,6 +85,7 @@ step_the_notifier_then_the_backup() {
   guide_configure_the_backup
   guide_set_the_flags
   guide_start_and_check
+  cmp /etc/default/tocsin /share/checkout/packaging/templates/default
   everything_works
 }
 
@@ -96,24 +97,39 @@ step_the_backup_then_the_notifier() {
   everything_works
 }
 
-set_the_flags_of_0_14() {
-  save /etc/tocsin/forward.yml "alerting: {alertmanagers: [{static_configs: [{targets: [alertmanager-0:9093]}], $credentials}]}"
-  save '/etc/default/tocsin, additions' 'ALERTMANAGERS=
-BACKUP="--prometheus.url=http://localhost:9090 \
-  --config.file=/etc/tocsin/fallback.yml \
-  --delivery.pagers=pagerduty \
-  --config.file=/etc/tocsin/tocsin.yml \
-  --config.file=/etc/tocsin/forward.yml \
-  --web.external-url=http://localhost:9095"'
+# The other files are the same in both releases. /share/bin/tocsin-old, if it exists, is the binary to upgrade from.
+step_a_host_has_followed_the_setup_of_0_15() {
+  local old=/share/bin/tocsin-old
+  [ -e $old ] || old=/share/tocsin
+  start_without_tocsin
+  sudo cp -r /share/checkout/tests/deployment/host-0.15.0/. /etc
+  sudo /share/checkout/packaging/setup.sh /share/checkout/packaging/templates
+  sudo install -m 600 -o tocsin /share/checkout/tests/deployment/host-0.15.0/tocsin/tocsin.yml /etc/tocsin
+  save /etc/tocsin/prometheus.yml "alerting: {alertmanagers: [{static_configs: [{targets: [alertmanager-0:9093]}], $credentials}]}"
+  sudo /share/checkout/packaging/install.sh $old
+
+  save /etc/prometheus/prometheus.yml $'alerting: {alertmanagers: [{static_configs: [{targets: ["127.0.0.1:9095"]}]}]}\n'
+  sudo systemctl reload prometheus
+  guide_add_a_rule_engine
+  save /etc/tocsin/jobs.yml 'expected_alerts: [{name: export, matchers: [alertname=ExportFailed], count_resolved: true, within: 27h}]'
+  guide_test_the_receivers
 }
 
-step_the_backup_of_0_14_then_the_notifier() {
-  start_without_tocsin
-  guide_install_the_service
-  guide_connect_a_switch
-  add_the_backup_beside_alertmanager set_the_flags_of_0_14
-  guide_list_your_alertmanagers
-  guide_check_forwarding
-  add_the_notifier
+is_protected_without_a_warning_about_settings() {
+  retry prints PROTECTED tocsin check --wait=2m
+  fails prints Configuration tocsin check
+}
+
+step_it_upgrades_with_no_edit() {
+  sudo find /etc/default/tocsin /etc/tocsin -type f -exec sha256sum {} + | tee edited
+  sudo /share/checkout/packaging/install.sh /share/tocsin
+  sudo sha256sum --check edited
+  is_protected_without_a_warning_about_settings
+}
+
+step_it_moves_over_by_the_changelogs_step() {
+  guide_move_the_flags_into_tocsin_yml
+  fails prints heartbeat xargs -0 -a "/proc/$(service_property MainPID)/cmdline"
+  is_protected_without_a_warning_about_settings
   everything_works
 }

@@ -40,7 +40,10 @@ step_a_user_must_join_the_group() {
   tocsin queues
 }
 
-step_the_recipes_add_to_the_old_flags() {
+step_the_recipes_apply_once_the_flags_have_moved() {
+  sudo install -m 600 -o tocsin /usr/share/tocsin/templates/tocsin.yml /etc/tocsin
+  sudo cp /usr/share/tocsin/templates/default /etc/default/tocsin
+  guide_connect_a_switch
   guide_add_a_rule_engine
   guide_add_local_routes
 }

@@ -14,12 +14,54 @@ fn flags_in(text: &str) -> String {
     format!("--{}", words.join(" "))
 }
 
-/// What the installation and the backup's recipe append to the service's flags.
+/// The lines of YAML that are neither blank nor a comment.
+fn settings(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().filter(|line| !line.is_empty() && !line.trim_start().starts_with('#'))
+}
+
+/// What the sections add to the service's `tocsin.yml`.
+fn additions(sections: &[&str]) -> String {
+    let blocks = sections.iter().flat_map(|section| Page::section(section).blocks);
+    let texts = blocks.map(|block| block.text);
+    texts.filter(|text| text.starts_with("# /etc/tocsin/tocsin.yml, additions")).collect()
+}
+
+/// The flags that the installation and the backup's recipe give the service, as on a command line.
 fn service_recipe() -> String {
-    let pages = ["docs/setup.md#2-connect-a-switch", "docs/backup/README.md"];
-    let texts =
-        pages.into_iter().flat_map(|page| Page::section(page).blocks).map(|block| block.text);
-    texts.filter(|text| text.starts_with("# /etc/default/tocsin")).collect()
+    let added = additions(&["docs/setup.md#2-connect-a-switch", "docs/backup/README.md"]);
+    let flags = settings(&added).filter_map(|line| match line.strip_prefix("  ")?.trim() {
+        item if let Some(file) = item.strip_prefix("- ") => {
+            Some(format!("--config.file=/etc/tocsin/{file}"))
+        }
+        key => {
+            let (name, value) = key.split_once(": ")?;
+            let directory = if name.ends_with("file") { "/etc/tocsin/" } else { "" };
+            Some(format!("--{name}={directory}{}", value.trim_matches(['[', ']'])))
+        }
+    });
+    let variables = read("packaging/templates/default");
+    Vec::from_iter(flags.chain(settings(&variables).map(str::to_owned))).join(" ")
+}
+
+#[test]
+fn each_step_uncomments_lines_of_the_installed_file_and_together_they_finish_it() {
+    let added = additions(&["docs/setup.md", "docs/backup/README.md"]);
+    let mut file = read("packaging/templates/tocsin.yml");
+    for line in settings(&added) {
+        let text = line.trim_start();
+        file = file.replace(&line.replace(text, &format!("# {text}")), line);
+        assert!(file.lines().any(|it| it == line), "the installed file lacks {line}");
+    }
+
+    for section in ["docs/setup.md#the-finished-file", "CHANGELOG.md#move-the-flags-into-tocsinyml"]
+    {
+        let finished = &Page::section(section).blocks[0].text;
+        assert_eq!(
+            Vec::from_iter(settings(finished)),
+            Vec::from_iter(settings(&file)),
+            "{section}"
+        );
+    }
 }
 
 #[test]

@@ -76,8 +76,8 @@ save() {
     return
   fi
   [ "$1" != "Alertmanager's web.yml" ] || { change_alertmanagers_password "$2"; return; }
-  if [ "$1" = '/etc/default/tocsin, additions' ]; then
-    printf %s "$2" >>/etc/default/tocsin
+  if [ "$1" = '/etc/tocsin/tocsin.yml, additions' ]; then
+    python3 "$ROOT/tests/deployment/add_settings.py" "${1%,*}" <<<"$2"
     return
   fi
   if [ "$1" = '/etc/prometheus/prometheus.yml, additions' ]; then
@@ -112,6 +112,7 @@ tocsin() {
 }
 
 sudo() {
+  [ "$1" != -u ] || set -- setpriv --reuid="$2" --regid="$2" --init-groups "${@:3}"
   "$@" || return
   # A script cannot call this file's systemctl.
   [ "$1" != packaging/install.sh ] || start_tocsin_service
@@ -131,7 +132,7 @@ start_tocsin_service() {
   sed 's/^\w*=$/&" "/' /etc/default/tocsin >"$work/.config/environment.d/tocsin.conf"
   variables=$(XDG_CONFIG_HOME=$work/.config /usr/lib/systemd/user-environment-generators/30-systemd-environment-d-generator)
   read -ra start < <(sh -euc "$(unit_value Environment); $variables; echo $(unit_value ExecStart)")
-  [[ ${start[*]} != *--delivery.pagers* ]] || read -ra start <<<"${start[*]} $SHORT_TIMERS"
+  ! grep -q '^[^#]*delivery.pagers' /etc/{default/tocsin,tocsin/tocsin.yml} || read -ra start <<<"${start[*]} $SHORT_TIMERS"
   # An empty value clears the list.
   mapfile -t addresses < <(unit_value ListenStream | tac | sed '/^$/,$d' | tac)
 
@@ -185,6 +186,7 @@ systemctl() {
   [ "$*" != "enable --now rule-engine" ] || { start_rule_engine_service; return; }
   [[ $1 != @(daemon-reload|enable) ]] || return 0
   [ "$*" != "reload prometheus" ] || { kill -HUP "$prometheus_pid"; return; }
+  [ "$*" != "reload tocsin" ] || { kill -HUP "$tocsin_pid"; return; }
   [[ $* != restart*' tocsin' ]] || { start_tocsin_service; return; }
   [ "$*" = "restart $unit" ]
   [ -z "$service_pid" ] || stop "$service_pid"
@@ -472,6 +474,26 @@ after_whole_setup() {
   retry grep -q 'heartbeat from' "$work/webhook.log"
   [[ $(tocsin check) == *'1 watched'*Receivers*Backup* ]]
   retry shows 'localhost:9090/api/v1/query?query=tocsin_protected' '"job":"tocsin"'
+  cmp /etc/default/tocsin packaging/templates/default
+}
+
+# A host that has followed the setup of 0.15.0 upgrades with no edit.
+before_move() {
+  with_tocsin_listed
+  with_checkout
+  cp -r "$ROOT/tests/deployment/host-0.15.0/." /etc
+  sha256sum /etc/default/tocsin /etc/tocsin/* >edited
+  sudo packaging/install.sh .cargo/bin/tocsin
+  save /etc/tocsin/alertmanagers.yml '- targets: ["alertmanager-0:9093", "alertmanager-1:9093"]'
+  tocsin check --drill --wait=2m
+  passes_without Configuration
+  sha256sum --check edited
+}
+
+after_move() {
+  [[ $(xargs -0 <"/proc/$tocsin_pid/cmdline") != *--heartbeat* ]]
+  retry passes_without Configuration
+  [[ $(tocsin check) == *Prometheus*Pagers*Receivers*Backup*Heartbeat* ]]
 }
 
 # The installed service, which forwards to the Alertmanagers in the list $1.
@@ -541,7 +563,7 @@ before_pair() {
   with_prometheus
   with_forwarder 'alertmanager-0:9093, alertmanager-1:9093'
   sed -i 's/^route:$/&\n  group_wait: 0s/' /etc/tocsin/routes.yml
-  echo 'LOCAL_ROUTES="--delivery.local-routes=/etc/tocsin/routes.yml"' >>/etc/default/tocsin
+  save '/etc/tocsin/tocsin.yml, additions' '  delivery.local-routes: routes.yml'
   has_peer=true
 }
 

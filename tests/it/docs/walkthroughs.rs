@@ -164,6 +164,12 @@ async fn the_whole_setup_works_and_shows_who_was_paged() {
 
 #[tokio::test]
 #[ignore = "needs real peers and systemd"]
+async fn a_host_with_variables_upgrades_and_moves_its_flags() {
+    follow("move", &["CHANGELOG.md#move-the-flags-into-tocsinyml"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers and systemd"]
 async fn an_alertmanager_is_added_and_another_drained() {
     follow("draining", &["docs/operations.md#add-or-drain-an-alertmanager"]).await;
 }
