@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::receivers::RoutedIntegration;
 use super::verdict::Finding;
-use crate::config::{ConfigError, flags_key, text_file};
+use crate::config::flags::{self, identity};
+use crate::config::{ConfigError, text_file};
 use crate::daemon::Options;
-use crate::daemon::flags::identity;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::reload::reloader::Status;
 
@@ -49,7 +49,7 @@ pub(super) fn unloaded_file(options: &Options) -> Option<Finding> {
 }
 
 fn unloaded(path: &Path, options: &Options) -> Option<Finding> {
-    flags_key::position(path, &text_file::read(path).ok()?)?;
+    flags::key::position(path, &text_file::read(path).ok()?)?;
     let wanted = identity(path);
     let is_loaded = options.config_files.iter().any(|file| identity(file) == wanted);
 

@@ -9,10 +9,10 @@ use anyhow::bail;
 use clap::{Arg, Args};
 
 use super::with_causes;
+use crate::config::flags::Flags;
 use crate::config::{
     AlertmanagerFile, ConfigError, FileKind, LoneFile, PrometheusConfig, TocsinFile, WarningCode,
 };
-use crate::daemon::flags::Flags;
 use crate::daemon::{self, CheckedConfig, ESCALATION_IN_BACKUP, Options};
 
 /// These flags only say how to read a file, so they do not make several files one configuration.

@@ -54,7 +54,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use self::alert_on_failure::AlertOnFailure;
-use crate::daemon::flags::Flags;
+use crate::config::flags::Flags;
 use crate::daemon::{self, Options};
 use crate::model::printable;
 use crate::server;
@@ -278,7 +278,8 @@ fn parse(arguments: Vec<OsString>) -> Result<CommandLine, clap::Error> {
     reject_ignored_flags(&mut command, &matches)?;
 
     // The server and `check-config` parse their flags again, together with those of a `tocsin.yml`.
-    let given = Flags::given(matches.subcommand_matches("check-config").unwrap_or(&matches));
+    let with_flags = matches.subcommand_matches("check-config").unwrap_or(&matches);
+    let given = Flags::given(&daemon::flags::definition(), with_flags);
     let mut command_line = CommandLine::from_arg_matches_mut(&mut matches)
         .map_err(|error| error.format(&mut command))?;
     let options = &mut command_line.options;

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use super::alerting::AlertmanagerConfig;
 use super::alertmanager::{AlertmanagerFile, ReceiverConfig, lint};
 use super::error::ConfigError;
+use super::flags;
 use super::kind::FileKind;
 use super::position::Position;
 use super::prometheus::PrometheusConfig;
 use super::text_file;
-use super::tocsin::{TocsinFile, flags};
+use super::tocsin::TocsinFile;
 use super::warning::{Remarks, Warning};
 use super::yaml::Input;
 use crate::model::{MatcherMode, Timestamp};
@@ -411,7 +412,7 @@ fn check_kind(
 /// Rejects `flags` that no startup would read.
 fn check_flags(path: &Path, text: &str, with_flags: &[PathBuf]) -> Result<(), ConfigError> {
     let is_read = path.is_file() && with_flags.iter().any(|it| it == path);
-    if !is_read && let Some(position) = flags::position(path, text) {
+    if !is_read && let Some(position) = flags::key::position(path, text) {
         let message = "flags: this key works only in a regular file that the command line names; \
                        move it to that file";
         return Err(ConfigError::at(&position, message));

@@ -9,6 +9,7 @@ mod discovery;
 mod duration;
 mod error;
 mod expand;
+pub mod flags;
 pub(crate) mod glob;
 mod hash;
 mod http;
@@ -56,7 +57,6 @@ pub use http::{
 };
 pub use kind::{FileKind, LoneFile};
 pub use pager_list::PagerList;
-pub(crate) use paths::resolve_path;
 pub use position::Position;
 pub use prometheus::PrometheusConfig;
 pub(crate) use relabel::RelabelConfigs;
@@ -68,7 +68,6 @@ pub(crate) use tenant::rules as tenant_rules;
 pub(crate) use tenant::{
     TENANT_HEADER, TENANT_LABEL, TENANT_RULE, sent_by as tenant_sent_by, set_tenant,
 };
-pub(crate) use tocsin::flags as flags_key;
 pub use tocsin::{EscalationConfig, ExpectedAlertConfig, ReceiverTestConfig, TocsinFile};
 pub(crate) use url::{NUMERIC_HOST_SUFFIX, parse_url};
 pub use url::{SecretUrl, ServiceUrl, Url};

@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 /// Resolves `path` against `directory`, unless it is absolute or empty. Like Go's `filepath.Join`,
 /// this removes `.` and `name/..`, so a file next to `prometheus.yml` keeps its bare name.
 #[must_use]
-pub(crate) fn resolve_path(directory: &Path, path: &str) -> PathBuf {
+pub(super) fn resolve_path(directory: &Path, path: &str) -> PathBuf {
     if path.is_empty() || path.starts_with('/') {
         return PathBuf::from(path);
     }

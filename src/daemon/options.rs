@@ -16,10 +16,11 @@ use super::flag_parsers::{
     HeartbeatUrl, HeartbeatUrlFile, ServerUrl, negative_is_zero, parse_alert_name, parse_exception,
     parse_grace, parse_method, parse_mode, parse_one_selector, parse_poll_interval, parse_trigger,
 };
-use super::flags::{ConnectFlags, FlagSources, last_wins};
+use super::flags::ConnectFlags;
 use super::host::{memory, open_files};
 use super::storage::fallback_name;
 use super::telemetry::log::{LogFormat, LogLevel};
+use crate::config::flags::{FlagSources, last_wins};
 use crate::config::{Config, FileKind, PagerList, SecretUrl, TenantRename};
 use crate::engine::{self, MatcherDefinition, Pagers, PagingFlags, StoreLimits};
 use crate::gossip::ClusterOptions;

@@ -19,7 +19,7 @@ use crate::api::{
     WebConfig, serve,
 };
 use crate::check::{CheckHandle, CheckTask};
-use crate::daemon::flags::Flags;
+use crate::config::flags::Flags;
 use crate::daemon::{Daemon, Options, SIDECAR_ADDRESS, flush_log, start_logging, systemd};
 use crate::journal::{Disk, Files};
 use crate::net::Listener;

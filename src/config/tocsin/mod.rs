@@ -2,7 +2,6 @@
 
 mod escalation;
 mod expected_alert;
-pub(crate) mod flags;
 mod receiver_test;
 
 use std::collections::HashMap;
@@ -15,6 +14,7 @@ pub use receiver_test::ReceiverTestConfig;
 use self::escalation::Receivers;
 use super::alertmanager::{AlertmanagerFile, ReceiverConfig};
 use super::error::{ConfigError, read_file};
+use super::flags;
 use super::position::Position;
 use super::variables;
 use super::warning::Remarks;
@@ -110,7 +110,7 @@ impl TocsinFile {
         mode: MatcherMode,
         roots: &[&AlertmanagerFile],
     ) {
-        fields.ignore(&[flags::KEY]);
+        fields.ignore(&[flags::key::KEY]);
         let expected = expected_alert::decode_all(fields, mode, &self.expected_alerts);
         self.expected_alerts.extend(expected);
 

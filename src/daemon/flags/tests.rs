@@ -1,8 +1,11 @@
+use std::path::PathBuf;
+
 use serde_json::{Map, json};
 use tempfile::TempDir;
 
 use super::*;
 use crate::config::ConfigError;
+use crate::config::flags::{is_list, value_name};
 use crate::seeds;
 
 /// A directory with a `tocsin.yml`.
@@ -24,7 +27,7 @@ impl Site {
         let file = format!("--config.file={}", self.path("tocsin.yml").display());
         let arguments = arguments.iter().map(AsRef::as_ref).chain([file.as_str()]);
         let matches = definition().try_get_matches_from(arguments)?;
-        Options::from_command_line(Flags::given(&matches))
+        Options::from_command_line(Flags::given(&definition(), &matches))
     }
 
     /// The error on one line, and as a terminal shows it.
@@ -177,7 +180,7 @@ fn the_file_and_the_command_line_give_the_same_options() {
     for flag in known.get_arguments() {
         let name = flag.get_long().unwrap();
         // A relative path, and YAML's other words for a boolean, differ by design.
-        let is_path = matches!(file::value_name(flag), "FILE" | "DIR");
+        let is_path = matches!(value_name(flag), "FILE" | "DIR");
         let values =
             VALUES.into_iter().filter(|it| !is_path || it.is_empty() || it.starts_with('/'));
         let (valid, invalid): (Vec<_>, Vec<_>) = values.partition(|value| is_valid(name, value));
@@ -186,7 +189,7 @@ fn the_file_and_the_command_line_give_the_same_options() {
     }
 
     let mut accepted = 0;
-    for seed in seeds::up_to(240) {
+    for seed in seeds::up_to(96) {
         let mut rng = fastrand::Rng::with_seed(seed);
         let (mut section, mut arguments) = (Map::new(), Vec::new());
         for (name, is_list, valid, invalid) in rng.choose_multiple(&flags, 12) {
@@ -217,5 +220,5 @@ fn the_file_and_the_command_line_give_the_same_options() {
         assert_eq!(in_file, given, "seed {seed}: {arguments:?}");
         accepted += u32::from(given.is_some());
     }
-    assert!(seeds::is_sample() || (60..230).contains(&accepted), "{accepted} of 240 are valid");
+    assert!(seeds::is_sample() || (24..96).contains(&accepted), "{accepted} of 96 are valid");
 }

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, Command};
 
-use super::{Flags, argument, definition, identity, is_list, reason};
+use super::{Flags, argument, identity, is_list, key, reason, value_name};
+use crate::config::paths::resolve_path;
 use crate::config::yaml::{Decode as _, NodeKind, Value};
-use crate::config::{ConfigError, flags_key, nearest, resolve_path, text_file};
+use crate::config::{ConfigError, nearest, text_file};
 
 const EXPAND_ENV: &str = "config.expand-env";
 const FORM: &str = "write each flag as `name: value`, such as `log.level: debug`";
@@ -15,14 +16,17 @@ const FORM: &str = "write each flag as `name: value`, such as `log.level: debug`
 /// Returns the file in `--config.file` that has `flags`, and those flags.
 ///
 /// A file that cannot be read or is not YAML has none here. The loader reports its error.
-pub(super) fn find(command_line: &Flags) -> Result<Option<(PathBuf, Flags)>, ConfigError> {
+pub(super) fn find(
+    definition: &Command,
+    command_line: &Flags,
+) -> Result<Option<(PathBuf, Flags)>, ConfigError> {
     let mut found: Option<(PathBuf, Flags)> = None;
     // A pipe can be read only once.
     for path in command_line.config_files().into_iter().filter(|path| path.is_file()) {
         let Ok(text) = text_file::read(&path) else { continue };
-        let Some(position) = flags_key::position(&path, &text) else { continue };
+        let Some(position) = key::position(&path, &text) else { continue };
         match &found {
-            None => found = Some((path.clone(), read(&path, &text, command_line)?)),
+            None => found = Some((path.clone(), read(definition, &path, &text, command_line)?)),
             Some((first, _)) if identity(first) == identity(&path) => {}
             Some((first, _)) => {
                 let first = first.display();
@@ -34,19 +38,24 @@ pub(super) fn find(command_line: &Flags) -> Result<Option<(PathBuf, Flags)>, Con
     Ok(found)
 }
 
-fn read(path: &Path, text: &str, command_line: &Flags) -> Result<Flags, ConfigError> {
+fn read(
+    definition: &Command,
+    path: &Path,
+    text: &str,
+    command_line: &Flags,
+) -> Result<Flags, ConfigError> {
     let expand_env = match command_line.values(EXPAND_ENV).last() {
         Some(value) => value == "true",
         None => {
             let is_set = |flags: &Value<'_>| bool::decode(&flags.get(EXPAND_ENV)?);
-            flags_key::peek(path, text, is_set).flatten().unwrap_or(false)
+            key::peek(path, text, is_set).flatten().unwrap_or(false)
         }
     };
     let directory = path.parent().unwrap_or(path);
-    flags_key::read(path, text, expand_env, |flags| decode(flags, directory))
+    key::read(path, text, expand_env, |flags| decode(definition, flags, directory))
 }
 
-fn decode(section: &Value<'_>, directory: &Path) -> Flags {
+fn decode(definition: &Command, section: &Value<'_>, directory: &Path) -> Flags {
     let mut flags = Flags::default();
     // `--heartbeat.url=URL` would be taken for a string or a key, and appear in the error.
     let entries = if section.is_mapping() { section.entries() } else { Vec::new() };
@@ -56,10 +65,11 @@ fn decode(section: &Value<'_>, directory: &Path) -> Flags {
         return flags;
     }
 
-    let (known, mut parser) = (definition(), definition());
+    let mut parser = definition.clone();
     for (name, value) in entries {
-        let Some(flag) = known.get_arguments().find(|flag| flag.get_long() == Some(name)) else {
-            let names = known.get_arguments().filter_map(Arg::get_long);
+        let Some(flag) = definition.get_arguments().find(|flag| flag.get_long() == Some(name))
+        else {
+            let names = definition.get_arguments().filter_map(Arg::get_long);
             let help = match nearest(name.trim_start_matches('-'), names) {
                 Some(near) => format!("did you mean {near}?"),
                 None => "`tocsin --help` lists the flags".to_owned(),
@@ -127,9 +137,4 @@ fn resolve(flag: &Arg, text: String, directory: &Path) -> OsString {
         }
         _ => text.into(),
     }
-}
-
-/// How `--help` names the flag's value, such as `FILE`.
-pub(super) fn value_name(flag: &Arg) -> &str {
-    flag.get_value_names().and_then(<[_]>::first).map_or("", |name| name.as_str())
 }

@@ -1,4 +1,4 @@
-//! Finds the key `flags`. The daemon decodes its value, because it has the flags' definition.
+//! Finds the key `flags`, apart from the rest of its file.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use crate::config::position::Position;
 use crate::config::variables;
 use crate::config::yaml::{Input, Value, read_with_remarks};
 
-pub(super) const KEY: &str = "flags";
+pub(crate) const KEY: &str = "flags";
 
 fn section<'a>(root: &Value<'a>) -> Option<Value<'a>> {
     root.entries().into_iter().find(|(key, _)| *key == KEY).map(|(_, value)| value)
