@@ -9,6 +9,7 @@ mod discovery;
 mod duration;
 mod error;
 mod expand;
+pub mod flags;
 pub(crate) mod glob;
 mod hash;
 mod http;
@@ -40,7 +41,7 @@ pub use alerting::AlertmanagerConfig;
 pub use alertmanager::AlertmanagerFile;
 pub(crate) use alertmanager::Purpose;
 pub use cluster_tls::ClusterTls;
-pub use coordinator::{Config, Coordinator, ReloadStatus, SubscriberError};
+pub use coordinator::{Config, Coordinator, ReloadStatus, StandIn, SubscriberError};
 pub use discovery::{
     AttachMetadata, ConsulSdConfig, DnsRecordType, DnsSdConfig, FileSdConfig, HttpSdConfig,
     KubernetesAccess, KubernetesRole, KubernetesSdConfig, SdConfig, StaticConfig,
@@ -54,7 +55,7 @@ pub use http::{
     HttpClientConfig, HttpHeader, JwtBearer, OAuth2, Proxy, ProxyAddress, SigV4Config,
     SignatureAlgorithm, Source, TlsConfig, TlsVersion,
 };
-pub use kind::FileKind;
+pub use kind::{FileKind, LoneFile};
 pub use pager_list::PagerList;
 pub use position::Position;
 pub use prometheus::PrometheusConfig;
@@ -72,4 +73,5 @@ pub(crate) use url::{NUMERIC_HOST_SUFFIX, parse_url};
 pub use url::{SecretUrl, ServiceUrl, Url};
 pub use warning::{FileReference, FileRole, Warning, WarningCode};
 pub use watch::FileWatcher;
+pub(crate) use watch::POLL_INTERVAL as FILE_POLL_INTERVAL;
 pub use web::{ClientAuth, RateLimit, ServerTls, WebConfig};

@@ -14,6 +14,7 @@ pub use receiver_test::ReceiverTestConfig;
 use self::escalation::Receivers;
 use super::alertmanager::{AlertmanagerFile, ReceiverConfig};
 use super::error::{ConfigError, read_file};
+use super::flags;
 use super::position::Position;
 use super::variables;
 use super::warning::Remarks;
@@ -109,6 +110,7 @@ impl TocsinFile {
         mode: MatcherMode,
         roots: &[&AlertmanagerFile],
     ) {
+        fields.ignore(&[flags::key::KEY]);
         let expected = expected_alert::decode_all(fields, mode, &self.expected_alerts);
         self.expected_alerts.extend(expected);
 
@@ -212,7 +214,11 @@ mod tests {
         let base = "{route: {receiver: a}, receivers: [{name: a}]}";
         let base = AlertmanagerFile::parse(path, base, mode).unwrap();
         let schema = include_str!("../../../schemas/tocsin.schema.json");
-        assert_schema_has_the_keys(schema, |text| TocsinFile::parse(path, text, mode, Some(&base)));
+        // The keys of `flags` are generated, and have their own test.
+        let schema = schema.replace("#/definitions/flags", "#/definitions/text");
+        assert_schema_has_the_keys(&schema, |text| {
+            TocsinFile::parse(path, text, mode, Some(&base))
+        });
     }
 
     /// The files are called `0.yml`, `1.yml` and so on.
