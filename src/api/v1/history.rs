@@ -89,7 +89,7 @@ pub(super) fn find(
     let events: Vec<Value> = found.entries.iter().map(|entry| event(entry, with_labels)).collect();
     let mut body = json!({
         "counts": found.counts, "events": events, "more": found.more, "notifies": who_notifies(live),
-        "notes": notes,
+        "notes": notes, "incomplete": found.lacks_firings || found.lacks_unforwarded,
     });
     if let Some(from) = search.hours_from {
         body["hours"] = histogram(&found, from, hours);

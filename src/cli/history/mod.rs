@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use serde_json::Value;
 
@@ -128,17 +128,21 @@ impl History {
             .then(|| self.fetch(&query, Since::Ago(FOLLOW_WINDOW), MAX_FOLLOW_EVENTS))
             .transpose()?;
         let response = self.fetch(&query, self.since, self.limit)?;
-        let shown = if self.json {
-            format!("{response}\n")
-        } else {
-            render(&response, self.failed, Screen::stdout())
+        let unreached = self.unreached(&query, &response);
+        let shown = match (self.json, &unreached) {
+            (true, _) => format!("{response}\n"),
+            // The total would claim that nothing else has happened.
+            (false, Err(_)) => table(&response, Screen::stdout()),
+            (false, Ok(line)) => render(&response, self.failed, Screen::stdout()) + line,
         };
         print!("{}", printable(&shown));
-        if self.failed && !self.json && self.receiver.is_none() {
-            self.print_unreached(&query);
-        }
         print_notes(&response);
-        if !self.json && events(&response).next().is_none() {
+        if let Err(error) = unreached {
+            if !self.follow {
+                return Err(error);
+            }
+            eprintln!("tocsin: {}", printable(&format!("{error:#}")));
+        } else if !self.json && events(&response).next().is_none() {
             let what = if self.failed { "failure in this period" } else { "entry in this period" };
             let receiver = self.receiver.as_deref().unwrap_or_default();
             hints::note_no_match(what, &matchers, &[("receiver", receiver)]);
@@ -151,29 +155,39 @@ impl History {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// A failure on one path says nothing about the other, so the report has to join them.
-    fn print_unreached(&self, query: &[(&'static str, String)]) {
+    /// The line that follows the list in `response`, if any. Fails unless both are complete.
+    fn unreached(
+        &self,
+        query: &[(&'static str, String)],
+        response: &Value,
+    ) -> anyhow::Result<String> {
+        if response["incomplete"] == true {
+            bail!(
+                "the list is incomplete, because too many firings match; shorten the period with --since and --until"
+            );
+        }
+        if !self.failed || self.json || self.receiver.is_some() {
+            return Ok(String::new());
+        }
+
+        // A failure on one path says nothing about the other, so the report has to join them.
         let end = self.until.unwrap_or_else(jiff::Timestamp::now);
         let mut query = Vec::from_iter(query.iter().filter(|(name, _)| *name == "filter").cloned());
         let since = self.since.start(end).unwrap_or_default().max(jiff::Timestamp::UNIX_EPOCH);
         query.push(("since", since.to_string()));
         query.extend(self.until.map(|until| ("until", until.to_string())));
 
-        let report = match self.connection.get_ok("/api/v1/report", &query) {
-            Ok(report) => report,
-            Err(error) => {
-                let note = format!("Note: Cannot tell which alerts reached no one: {error:#}");
-                return terminal::note(&printable_line(&note));
-            }
-        };
+        let report = self.connection.get_ok("/api/v1/report", &query);
+        let report = report.context("cannot tell which alerts reached no one")?;
         let name = |row: &Value| format!("{} ×{}", text(&row["alertname"]), row["firings"]);
         let mut names = Vec::from_iter(list(&report["unreached"]).map(name));
         let more = report["more"]["unreached"].as_u64().filter(|more| *more > 0);
         names.extend(more.map(|more| format!("and {more} more")));
-        if !names.is_empty() {
-            let line = printable_line(&format!("Reached no one: {}", names.join(", ")));
-            print!("{}", Screen::stdout().fit(&(line + "\n")));
+        if names.is_empty() {
+            return Ok(String::new());
         }
+        let line = printable_line(&format!("Reached no one: {}", names.join(", ")));
+        Ok(Screen::stdout().fit(&(line + "\n")))
     }
 
     fn fetch(

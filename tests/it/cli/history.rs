@@ -13,7 +13,8 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
 use crate::harness::{
-    MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, eventually, free_addr, free_port, full, ok,
+    MockServer, Reply, Sink, Tocsin, TocsinBuilder, ago, binary, eventually, free_addr, free_port,
+    full, ok,
 };
 
 /// Each route has the situation that its matcher names.
@@ -808,4 +809,28 @@ async fn a_notification_can_be_exported_as_a_test() {
     let result = run(&["test", "--config.file=prometheus.yml", "then.yml"]).await;
     assert_eq!(result, "PASS team is notified of Disk\n1 passed, 0 failed\n", "{test}");
     assert_eq!(test.matches("receiver: team").count(), 2, "{test}");
+}
+
+#[tokio::test]
+async fn a_list_that_lacks_something_says_so_and_fails() {
+    for (is_incomplete, error) in
+        [(true, "the list is incomplete"), (false, "the period is too long")]
+    {
+        let server = MockServer::start(move |request| match request.uri.path() {
+            "/api/v1/history" => {
+                ok(json!({ "events": [], "counts": {}, "incomplete": is_incomplete }).to_string())
+            }
+            _ => (400, Vec::new(), r#"{"error": "the period is too long"}"#.to_owned()),
+        })
+        .await;
+        let mut command = Command::new(binary());
+        command.args(["history", "--failed"]).env("TOCSIN_URL", server.address());
+        let output = command.output().await.expect("the binary");
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert_eq!(output.status.code(), Some(1), "{text}");
+        assert!(
+            text.contains(error) && !text.contains("No missed") && !text.contains("no failure"),
+            "{text}"
+        );
+    }
 }
