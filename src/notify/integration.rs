@@ -20,7 +20,9 @@ use crate::config::Position;
 #[cfg(test)]
 use crate::config::alertmanager::Integration as Settings;
 use crate::config::alertmanager::{IntegrationConfig, ReceiverConfig};
-use crate::model::{DeliveryOutcome, FailureReason, IntegrationId, Notification, Receipt};
+use crate::model::{
+    DeliveryOutcome, FailureReason, IntegrationId, Notification, PagesMissed, Receipt,
+};
 use crate::net::NetError;
 use crate::template::Template;
 
@@ -38,6 +40,8 @@ pub struct Integration {
     notifier: Box<dyn DynNotifier>,
     broken: Option<Arc<str>>,
     fields: Vec<Field>,
+    /// In local routes: the same integration with the backup's default messages, for `PagesMissed`.
+    for_misses: Option<Box<Self>>,
 }
 
 impl Integration {
@@ -87,6 +91,7 @@ impl Integration {
             notifier,
             broken: None,
             fields,
+            for_misses: None,
         }
     }
 
@@ -235,11 +240,13 @@ impl Integration {
         notification: Notification,
         metrics: &Metrics,
     ) -> (Result<Delivered, Failure>, Attempt) {
-        let mut attempt = self.begin(notification);
+        let is_about_misses = PagesMissed::of(&notification.group_labels).is_some();
+        let sender = self.for_misses.as_deref().filter(|_| is_about_misses).unwrap_or(self);
+        let mut attempt = sender.begin(notification);
         // Secret files can rotate during the attempt, so they are read both before and after it.
         attempt.add_client_secrets(self.config.http_config.as_ref()).await;
         let timer = metrics.latency(&self.id).start_timer();
-        let sent = tokio::time::timeout_at(attempt.deadline(), self.send(&mut attempt)).await;
+        let sent = tokio::time::timeout_at(attempt.deadline(), sender.send(&mut attempt)).await;
         timer.observe_duration();
         attempt.add_client_secrets(self.config.http_config.as_ref()).await;
         let result = match sent {
@@ -355,6 +362,20 @@ pub fn build_receiver_integrations(
     receiver: &ReceiverConfig,
     context: &Arc<NotifyContext>,
 ) -> Result<Vec<Arc<Integration>>, BuildError> {
-    let configs = receiver.integrations.iter();
-    configs.map(|config| Integration::new(&receiver.name, config, context).map(Arc::new)).collect()
+    build_with_misses(receiver, context, None)
+}
+
+/// Likewise. The integrations render `PagesMissed` in the context `for_misses`, whose default messages
+/// show its annotations.
+pub fn build_with_misses(
+    receiver: &ReceiverConfig,
+    context: &Arc<NotifyContext>,
+    for_misses: Option<&Arc<NotifyContext>>,
+) -> Result<Vec<Arc<Integration>>, BuildError> {
+    let build = |config| {
+        let in_context = |context| Integration::new(&receiver.name, config, context);
+        let for_misses = for_misses.map(in_context).transpose()?.map(Box::new);
+        Ok(Arc::new(Integration { for_misses, ..in_context(context)? }))
+    };
+    receiver.integrations.iter().map(build).collect()
 }

@@ -48,7 +48,7 @@ mod webhook_message;
 pub use context::NotifyContext;
 pub use data::{GroupRoute, key_hash, rendered_route_labels};
 pub use failure::Failure;
-pub use integration::{Integration, build_receiver_integrations};
+pub use integration::{Integration, build_receiver_integrations, build_with_misses};
 pub use integrations::check_email_addresses;
 pub use metrics::{Metrics, SeriesLabels};
 pub use notifier::Delivered;

@@ -16,7 +16,7 @@ use crate::daemon::storage::fallback_name;
 use crate::daemon::{Options, clock};
 use crate::engine::{self, EntryDefinition, Mode, Plan, PlanDefinition, Root};
 use crate::history::Rules;
-use crate::notify::{Integration, NotifyContext, build_receiver_integrations};
+use crate::notify::{Integration, NotifyContext, build_with_misses};
 use crate::template::Zone;
 
 /// Everything that the engine task needs from one configuration.
@@ -225,6 +225,16 @@ fn prepare(
         }));
     }
 
+    // Alertmanager's default messages show only labels, and `PagesMissed` has its alerts in annotations.
+    let options = &definition.options;
+    let for_misses = match contexts.first() {
+        Some(local) if options.pagers.is_some() && options.fallback_name.is_none() => {
+            let templates = local.templates.clone().with_backup_defaults(&external_url.access)?;
+            Some(Arc::new(NotifyContext { templates, ..NotifyContext::clone(local) }))
+        }
+        _ => None,
+    };
+
     let mut file = Arc::clone(file);
     for receiver in config.second_root.iter().flat_map(|local| &local.receivers) {
         if config.root_of(&receiver.name) != 0 {
@@ -236,8 +246,8 @@ fn prepare(
     let mut unrouted = Vec::new();
     config.tocsin.iter().for_each(|file| definition.extend(file));
     for receiver in config.receivers() {
-        let built =
-            build_receiver_integrations(receiver, &contexts[config.root_of(&receiver.name)]);
+        let context = &contexts[config.root_of(&receiver.name)];
+        let built = build_with_misses(receiver, context, for_misses.as_ref());
         if is_needed(config, &receiver.name) {
             integrations.extend(built?);
         } else if let Ok(built) = built {
