@@ -27,8 +27,9 @@ use super::http::client_stream::{ClientStream, SharedStream};
 use super::http::compress;
 use super::http::cors::{self, Origins};
 use super::http::get_limit::{self, GetLimit};
+use super::http::logins::{ClientUser, PushSender};
 use super::http::min_rate::SendMonitor;
-use super::http::refusals;
+use super::http::refusals::{self, LogLimit};
 use super::http::request_body::BodyLimits;
 use super::http::response::{self, Response};
 use super::http::route::{
@@ -94,6 +95,8 @@ pub struct Api {
     id: HeaderValue,
     tables: Arc<AlertTableCache>,
     lists: ListCache,
+    /// How often the history records a push that got a 401.
+    denials: LogLimit<()>,
 }
 
 impl Api {
@@ -101,7 +104,13 @@ impl Api {
     pub fn new(config: ApiConfig) -> Self {
         let id =
             HeaderValue::from_str(config.intake.id()).unwrap_or(HeaderValue::from_static("tocsin"));
-        Self { config, id, tables: Arc::default(), lists: ListCache::default() }
+        Self {
+            config,
+            id,
+            tables: Arc::default(),
+            lists: ListCache::default(),
+            denials: LogLimit::default(),
+        }
     }
 
     /// `anonymous` is the connection of a loopback client that has not logged in.
@@ -429,6 +438,8 @@ fn silence_id(path: &str) -> &str {
 struct Server {
     api: Arc<Api>,
     web: Arc<WebConfig>,
+    /// `None` for a Unix socket.
+    address: Option<SocketAddr>,
     /// The listener's address, if it is on loopback.
     loopback: Option<SocketAddr>,
     stop: CancellationToken,
@@ -442,9 +453,9 @@ pub async fn serve(
     web: Arc<WebConfig>,
     stop: CancellationToken,
 ) {
-    let loopback =
-        listener.local_addr().filter(|address| address.ip().to_canonical().is_loopback());
-    let server = Arc::new(Server { api, web, loopback, stop });
+    let address = listener.local_addr();
+    let loopback = address.filter(|address| address.ip().to_canonical().is_loopback());
+    let server = Arc::new(Server { api, web, address, loopback, stop });
 
     let mut connections = JoinSet::new();
     let mut backlog = Backlog::at_startup();
@@ -528,9 +539,11 @@ async fn serve_requests(
 
     let waited = Mutex::new(waited);
     let pusher = Arc::new(OnceCell::<Pusher>::new());
+    let user = ClientUser::new(peer, server.address);
     let service = service_fn(|mut request: Request<Incoming>| {
         let waited = waited.lock().ok().and_then(|mut waited| waited.take());
         request.extensions_mut().insert(Arc::clone(&pusher));
+        request.extensions_mut().insert(Arc::clone(&user));
         let server = Arc::clone(server);
         let activity = activity.clone();
         let monitor = monitor.clone();
@@ -607,6 +620,7 @@ async fn handle_guarded(server: &Server, request: Request<Incoming>, peer: Peer)
         && request.body().size_hint().upper().is_none_or(|bytes| bytes > "[]".len() as u64);
     let agent = request.headers().get(USER_AGENT).cloned();
     let has_credentials = request.headers().contains_key(AUTHORIZATION);
+    let sender = has_alerts.then(|| PushSender::of(&request)).flatten();
 
     let Server { api, web, loopback, .. } = server;
     let loopback = match (peer, *loopback) {
@@ -615,17 +629,27 @@ async fn handle_guarded(server: &Server, request: Request<Incoming>, peer: Peer)
     };
     // The kernel names the user on a Unix socket, and on a loopback port that admits only members.
     let is_member = loopback.is_some() && api.config.members.is_some();
+    let mut login = None;
     let handler = |mut request: Request<Incoming>, has_login: bool| {
+        login = Some(has_login);
         if has_login || is_member || matches!(peer, Peer::Unix { .. }) {
             request.extensions_mut().insert(Caller::Identified);
         }
         api.handle(request, loopback.filter(|_| !has_login))
     };
     let response = web.guard(request, peer, handler).await;
+    let ApiConfig { daemon, check, .. } = &api.config;
+    if let Some((sender, has_login)) = sender.as_ref().zip(login) {
+        sender.note_admitted(check, has_login).await;
+    }
+
     let status = response.status();
     if has_alerts && matches!(status, StatusCode::UNAUTHORIZED | StatusCode::TOO_MANY_REQUESTS) {
         let client = describe_client(agent.as_ref(), Some(&peer));
-        api.config.check.warn_of_rejected_push(&client, &format!("{status} (--web.config.file)"));
+        check.warn_of_rejected_push(&client, &format!("{status} (--web.config.file)"));
+        if let Some(sender) = sender.filter(|_| status == StatusCode::UNAUTHORIZED) {
+            sender.note_denied(daemon, check, &client, &api.denials).await;
+        }
 
         // wget sends its password only after a 401.
         if has_credentials || status != StatusCode::UNAUTHORIZED {

@@ -8,9 +8,10 @@ use super::confirmation::Confirmation;
 use super::coverage::{self, RuleCoverage};
 use super::facts::{Facts, Rules};
 use super::heartbeat::Condition;
-use super::missed::MissedPages;
+use super::missed::{MissedPages, Misses};
 use super::pagers::{PagerRecords, untested};
 use super::protection_lost::Loss;
+use super::pushes::logins::Login;
 use super::receivers::{Receivers, Versions};
 use super::senders::SeenSenders;
 use super::verdict::{Finding, LastPage, Link, LinkId, Pager, Sender, Verdict, integration_name};
@@ -26,8 +27,11 @@ pub(super) struct CheckMemory {
     pub(super) senders: SeenSenders,
     integrations: Versions,
     pagers: PagerRecords,
+    #[serde(flatten)]
     missed: MissedPages,
     pub(super) loss: Loss,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) logins: Vec<Login>,
 }
 
 pub(super) struct Checker {
@@ -55,10 +59,11 @@ impl Checker {
         if let Some(summary) = &facts.confirmation {
             self.evidence.pagers.update(summary, &facts.paging, facts.now);
         }
-        self.evidence.missed.update(facts, &self.evidence.pagers);
+        let misses = self.evidence.missed.update(facts, &self.evidence.pagers);
         // Confirmation needs the tally.
         let coverage = self.coverage(facts);
-        let watched = Watched::new(&facts.paging, self.options.pagers.as_ref());
+        let flag = self.options.pagers.as_ref();
+        let watched = Watched::new(&facts.paging, flag).beside_local(flag, facts.local_routes());
         let pagers = self.evidence.pagers.view(facts);
         let observed = &facts.observed;
         let engine = if matches!(facts.rules, Rules::NotPolled) { "Senders" } else { "Prometheus" };
@@ -69,7 +74,7 @@ impl Checker {
             (LinkId::Pushes, "Pushes", observed.pushes.clone()),
             (LinkId::Jobs, "Jobs", observed.jobs.clone()),
             (LinkId::Alertmanagers, "Alertmanagers", observed.alertmanagers.clone()),
-            (LinkId::Pagers, "Pagers", self.pager_findings(&watched, &pagers, facts)),
+            (LinkId::Pagers, "Pagers", pager_findings(&watched, &pagers, &misses, facts)),
             (LinkId::Confirmation, "Confirmation", self.confirmation(facts)),
             (LinkId::Coverage, "Coverage", coverage),
             (LinkId::LocalRoutes, "Receivers", local_routes(facts)),
@@ -89,6 +94,7 @@ impl Checker {
             None => "tocsin receives alerts and can notify its receivers.",
         };
         let mut verdict = Verdict::new(links.collect(), promise, facts.now);
+        verdict.protected &= facts.backup().is_some();
         verdict.forwarder = self.is_forwarder(facts);
         if verdict.forwarder || facts.prepared.plan.is_none() {
             verdict.forwarding = Some(verdict.forwarding_headline());
@@ -113,17 +119,6 @@ impl Checker {
         !expects_protection
             && !facts.prepared.is_shadow()
             && !facts.observed.alertmanagers.is_empty()
-    }
-
-    fn pager_findings(
-        &self,
-        watched: &Watched<'_>,
-        pagers: &[Pager],
-        facts: &Facts,
-    ) -> Vec<Finding> {
-        let Some(summary) = &facts.confirmation else { return Vec::new() };
-        let failing = failing::of_pagers(&summary.health, &self.evidence.missed, facts);
-        failing.into_iter().chain(watched.findings()).chain(untested(pagers)).collect()
     }
 
     fn confirmation(&mut self, facts: &Facts) -> Vec<Finding> {
@@ -174,6 +169,17 @@ impl Checker {
         receivers.update(&mut self.evidence.integrations);
         receivers.findings(Some(&self.evidence.integrations))
     }
+}
+
+fn pager_findings(
+    watched: &Watched<'_>,
+    pagers: &[Pager],
+    misses: &Misses,
+    facts: &Facts,
+) -> Vec<Finding> {
+    let Some(summary) = &facts.confirmation else { return Vec::new() };
+    let failing = failing::of_pagers(&summary.health, misses, facts);
+    failing.into_iter().chain(watched.findings()).chain(untested(pagers)).collect()
 }
 
 /// The receivers of the local routes beside a backup.

@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 
 use super::alertmanagers::{self, Forwarding};
-use super::missed::Overdue;
 use super::pushes::tenants::Tenants;
 use super::pushes::{RejectedPushes, lost_event_findings};
 use super::receivers::{RoutedIntegration, routed};
@@ -18,7 +17,7 @@ use crate::daemon::backup::prometheus::{Observation, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
 use crate::engine::Audience;
-use crate::engine::{IntegrationCounts, Paging, Plan, Unreported};
+use crate::engine::{IntegrationCounts, Paging, Plan, UntoldMiss};
 use crate::model::{Alert, FiringFacts, IntegrationId, LabelSet, Silence, Timestamp};
 use crate::remote::prometheus::Rule;
 
@@ -50,10 +49,8 @@ pub(super) struct Facts {
     /// The labels that `RuleEngineSilent` would have.
     pub(super) silent: LabelSet,
     pub(super) lapses: Vec<(Arc<Alert>, Arc<FiringFacts>)>,
-    /// The alerts that are overdue at an Alertmanager, if tocsin has no backup.
-    pub(super) overdue: Vec<Overdue>,
-    /// The ended firings that a pager has missed, likewise.
-    pub(super) unreported: Vec<Unreported>,
+    /// The Missed firings that nothing has taken over.
+    pub(super) misses: Vec<UntoldMiss>,
     pub(super) observed: Observed,
     pub(super) traffic: Traffic,
 }
@@ -186,9 +183,7 @@ impl Facts {
 
         let confirmation = daemon.confirmation();
         let lapses = daemon.engine.read(|state| state.engine.lapses(state.now)).await?;
-        let summary = confirmation.clone().filter(|_| !is_backup);
-        let overdue = Overdue::collect(daemon, summary).await?;
-        let unreported = daemon.engine.read(|state| state.engine.unreported_misses()).await?;
+        let misses = daemon.engine.read(|state| state.engine.untold_misses(state.now)).await?;
         let view = daemon.engine.delivery().await.filter(|_| is_backup);
         let silences = view.iter().flat_map(|view| view.silences().iter());
         let silences = silences.map(|(silence, _)| Arc::clone(silence)).collect();
@@ -208,8 +203,7 @@ impl Facts {
             silences,
             silent,
             lapses,
-            overdue,
-            unreported,
+            misses,
             observed,
             traffic,
         })
@@ -240,6 +234,13 @@ impl Facts {
 
     pub(super) fn backup(&self) -> Option<&Arc<Plan>> {
         backup_of(&self.prepared)
+    }
+
+    /// The integrations of the local routes.
+    pub(super) fn local_routes(&self) -> impl Iterator<Item = &IntegrationId> {
+        let own =
+            if self.backup().is_some() { &self.local_integrations } else { &self.integrations };
+        own.iter().map(|integration| &integration.id)
     }
 
     /// tocsin's own receivers are the backup, unless they get every alert.

@@ -1,4 +1,4 @@
-//! Warns of the Alertmanagers' failing pagers, and of their other failing notifications.
+//! Reports the Alertmanagers' failing pagers, their missed pages, and other failing notifications.
 //!
 //! Alertmanager counts requests by type, unless it has the feature `receiver-name-in-metrics`. So a
 //! pager's success also clears the warning of a chat of its type, until that fails again.
@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::common::RECEIVER_NAMES;
 use super::facts::Facts;
-use super::missed::MissedPages;
+use super::missed::Misses;
 use super::routes::cases;
 use super::verdict::{Finding, Subject, ago, integration_name, list};
 use crate::confirm::{NoLog, PagerHealth, Series};
@@ -15,37 +15,46 @@ use crate::engine::{Paging, Plan, muting_interval};
 use crate::model::{IntegrationId, LabelSet, LabelSetBuilder, Timestamp, base_url, ui_url};
 
 const TEST_ALERT: &str = "PagerTest";
+const NO_ROUTE_FIX: &str = "See `tocsin explain`, and correct the labels or Alertmanager's routes. \
+                            Once the alert has ended, any pager's next delivery clears this. If it \
+                            needs no page, give it a route of its own.";
 
 /// For the Pagers link.
-pub(super) fn of_pagers(health: &PagerHealth, missed: &MissedPages, facts: &Facts) -> Vec<Finding> {
+pub(super) fn of_pagers(health: &PagerHealth, misses: &Misses, facts: &Facts) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let mut pagers = facts.paging.pagers();
+    let mut pagers = BTreeSet::from_iter(misses.keys().flatten());
     pagers.extend(health.failing.iter().map(|it| &it.pager));
     for pager in pagers {
-        let failing = health.failing.iter().find(|it| it.pager == *pager && !it.is_uncertain);
-        let state = match (failing, missed.at(pager)) {
-            (None, None) => continue,
-            (Some(it), _) => {
-                format!("is failing ({})", detail(facts.now, it.since, it.reason.as_deref()))
-            }
-            (None, Some(_)) => "has failed".to_owned(),
-        };
-
         let name = integration_name(pager);
+        let failing = health.failing.iter().find(|it| it.pager == *pager && !it.is_uncertain);
+        let failing = failing.map(|it| {
+            let detail = detail(facts.now, it.since, it.reason.as_deref());
+            format!("{name} is failing ({detail}), and has not delivered since")
+        });
+
         let test = match test_command(pager, facts) {
             Some(command) => format!("`{command}`"),
             None => "`amtool alert add` and labels that route to it".to_owned(),
         };
-        let message = format!("{name} {state}, and has not delivered since");
         let fix = format!(
             "See Alertmanager's log, and repair the receiver. Its next delivery clears this. Page \
              it with {test}."
         );
-        let finding = match missed.at(pager) {
-            Some(alerts) => Finding::failed(format!("{message}; it has missed {alerts}"), &fix),
-            None => Finding::warning(message, &fix),
+        let missed = misses.get(&Some(pager.clone())).map(|names| list(names.iter().cloned()));
+        let finding = match (failing, missed) {
+            (None, None) => continue,
+            (None, Some(alerts)) => Finding::failed(format!("{name} has missed {alerts}"), &fix),
+            (Some(failing), None) => Finding::warning(failing, &fix),
+            (Some(failing), Some(alerts)) => {
+                Finding::failed(format!("{failing}; it has missed {alerts}"), &fix)
+            }
         };
         findings.push(finding.about(Subject::FailingPager(name)));
+    }
+
+    if let Some(names) = misses.get(&None) {
+        let message = format!("{} reached no pager", list(names.iter().cloned()));
+        findings.push(Finding::failed(message, NO_ROUTE_FIX));
     }
 
     let uncertain = health.failing.iter().filter(|it| it.is_uncertain);

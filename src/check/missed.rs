@@ -1,127 +1,114 @@
-//! The pages that Alertmanager has missed, and that no local route has delivered instead.
+//! The missed pages that fail the check, which stops the heartbeat.
 //!
-//! Without a backup, no one learns of such a page. So it fails the check, which stops the heartbeat.
-//! The alert may resolve a minute later while the pager stays broken, so the check remembers it
-//! until that pager delivers again.
+//! The engine lists the Missed firings that nothing has taken over. An alert may resolve a minute later
+//! while its pager stays broken, so a miss outlasts its alert. This module drops the ones that the
+//! Alertmanagers show to be over: the pager has delivered again or is no longer named, or the alert is
+//! silenced. If no route led to a pager, a delivery by any pager counts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::facts::Facts;
 use super::pagers::PagerRecords;
-use super::verdict::list;
-use crate::daemon::Handle;
 use crate::daemon::backup::alertmanagers::logs::Summary;
-use crate::model::{ConfirmationState, Fingerprint, IntegrationId, LabelSet, Timestamp};
+use crate::engine::UntoldMiss;
+use crate::model::{Fingerprint, IntegrationId, PageRoute, Timestamp};
 
-/// For each pager.
-const MAX_ALERTS: usize = 20;
+/// The names of the missed alerts, by pager. `None` has those that no route led to one.
+pub(super) type Misses = BTreeMap<Option<IntegrationId>, BTreeSet<String>>;
 
-/// An alert that has missed its deadline at a pager.
-#[derive(Debug)]
-pub(super) struct Overdue {
-    pager: IntegrationId,
-    labels: LabelSet,
-    is_notified_locally: bool,
+/// This is a stored format.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct MissedPages {
+    /// The final misses that are over. Otherwise one would return when its silence expires, or when a
+    /// restart forgets the pager's delivery.
+    cleared_misses: BTreeSet<String>,
+    /// What the check of 0.15.0 had recorded, by integration name.
+    #[serde(rename = "missed", skip_serializing_if = "BTreeMap::is_empty")]
+    recorded: BTreeMap<String, Recorded>,
 }
 
-impl Overdue {
-    /// Returns `None` if the engine has stopped.
-    pub(super) async fn collect(
-        daemon: &Handle,
-        summary: Option<Arc<Summary>>,
-    ) -> Option<Vec<Self>> {
-        let mut all = Vec::new();
-        for (labels, states) in summary.iter().flat_map(|summary| summary.states.iter()) {
-            let overdue =
-                states.iter().filter(|it| matches!(it.state, ConfirmationState::Overdue { .. }));
-            let pagers = overdue.filter_map(|it| it.subject.integration());
-            all.extend(pagers.map(|pager| (pager.clone(), labels.clone())));
-        }
-
-        let read = daemon.engine.read(move |state| {
-            let with_local = |(pager, labels): (_, LabelSet)| {
-                let is_notified_locally = state.engine.has_notified(&labels);
-                Self { pager, labels, is_notified_locally }
-            };
-            all.into_iter().map(with_local).collect()
-        });
-        read.await
-    }
-}
-
-/// By integration name. This is a stored format.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct MissedPages(BTreeMap<String, Missed>);
-
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Missed {
+struct Recorded {
     /// The names of the alerts, by their fingerprints.
     alerts: BTreeMap<String, String>,
     /// The pager's last page before, by Alertmanager's clock.
     last_page_at: Option<Timestamp>,
-    /// Without a backup, confirmation forgets at a restart that the pager is failing.
-    #[serde(skip)]
-    was_failing: bool,
 }
 
 impl MissedPages {
-    pub(super) fn update(&mut self, facts: &Facts, records: &PagerRecords) {
-        let Some(summary) = facts.confirmation.as_ref().filter(|_| facts.backup().is_none()) else {
-            return self.0.clear();
+    pub(super) fn update(&mut self, facts: &Facts, records: &PagerRecords) -> Misses {
+        let Some(summary) = &facts.confirmation else {
+            *self = Self::default();
+            return Misses::new();
         };
-        if summary.read_at.is_none() || !facts.paging.is_understood() {
-            return;
-        }
+        let pagers = facts.paging.pagers();
+        let delivered_at = |pager: &IntegrationId| {
+            summary.health.delivered_at.get(pager).copied().max(records.last_page_of(pager))
+        };
+        let latest_delivery = pagers.iter().filter_map(|pager| delivered_at(pager)).max();
+        // Only a configuration that was read shows that a pager or a route has left it.
+        let is_known = facts.paging.is_understood();
 
-        let has_log = summary.health.by_counters.is_empty();
-        let mut old = std::mem::take(&mut self.0);
-        for pager in facts.paging.pagers() {
-            let mut failing = summary.health.failing.iter().filter(|it| !it.is_uncertain);
-            let failing = failing.find(|it| it.pager == *pager);
-            let is_failing = failing.is_some();
-            let last_page_at = summary.last_pages.get(pager).copied();
-            let mut missed = old.remove(&pager.name()).unwrap_or_default();
+        let is_over = |miss: &UntoldMiss| {
+            let (delivered_at, needs_no_page) = match &miss.pager {
+                Some(pager) => (delivered_at(pager), !pagers.contains(pager)),
+                None => (latest_delivery, is_meant_for_no_pager(miss, facts)),
+            };
+            miss.ended_at.is_some_and(|end| delivered_at > Some(end))
+                || (is_known && needs_no_page)
+                || miss.is_silenced
+                || summary.is_silenced(&miss.labels, facts.now)
+        };
 
-            if is_failing {
-                (missed.last_page_at, missed.was_failing) = (last_page_at, true);
-                for overdue in facts.overdue.iter().filter(|it| it.pager == *pager) {
-                    missed.note(&overdue.labels, overdue.is_notified_locally);
-                }
-            }
-
-            // A brief alert ends before its deadline, and so before its pager may count as failing.
-            let delivered_at = failing.map(|it| it.delivered_at).max(records.last_page_of(pager));
-            let ended = facts.unreported.iter().filter(|it| it.pager == *pager);
-            for ended in ended.filter(|it| delivered_at < Some(it.ended_at)) {
-                missed.last_page_at = last_page_at;
-                missed.note(&ended.labels, false);
-            }
-
-            // Unless the pager was seen to fail in this run, only the log can show a delivery.
-            let awaits_log = !missed.was_failing && has_log && last_page_at <= missed.last_page_at;
-            if !missed.alerts.is_empty() && (is_failing || awaits_log) {
-                self.0.insert(pager.name(), missed);
+        let mut misses = self.recorded(summary, facts);
+        let cleared = std::mem::take(&mut self.cleared_misses);
+        for miss in &facts.misses {
+            let key = miss.is_final.then(|| key_of(miss));
+            if key.as_ref().is_some_and(|key| cleared.contains(key)) || is_over(miss) {
+                self.cleared_misses.extend(key);
+            } else {
+                let name = miss.labels.get("alertname").unwrap_or("an unnamed alert");
+                misses.entry(miss.pager.clone()).or_default().insert(name.to_owned());
             }
         }
+        misses
     }
 
-    /// The names of the alerts that this pager has missed.
-    pub(super) fn at(&self, pager: &IntegrationId) -> Option<String> {
-        Some(list(BTreeSet::from_iter(self.0.get(&pager.name())?.alerts.values().cloned())))
+    /// The recorded misses whose pagers are still named, and have not paged since.
+    fn recorded(&mut self, summary: &Summary, facts: &Facts) -> Misses {
+        let mut misses = Misses::new();
+        if summary.read_at.is_none() || !facts.paging.is_understood() {
+            return misses;
+        }
+
+        let mut old = std::mem::take(&mut self.recorded);
+        for pager in facts.paging.pagers() {
+            let Some(recorded) = old.remove(&pager.name()) else { continue };
+            let has_delivered = if summary.health.by_counters.is_empty() {
+                summary.last_pages.get(pager).copied() > recorded.last_page_at
+            } else {
+                summary.health.delivered_at.contains_key(pager)
+            };
+            if !has_delivered {
+                misses.insert(Some(pager.clone()), recorded.alerts.values().cloned().collect());
+                self.recorded.insert(pager.name(), recorded);
+            }
+        }
+        misses
     }
 }
 
-impl Missed {
-    fn note(&mut self, labels: &LabelSet, is_notified_locally: bool) {
-        let fingerprint = Fingerprint::of(labels).to_string();
-        if is_notified_locally {
-            self.alerts.remove(&fingerprint);
-        } else if self.alerts.len() < MAX_ALERTS {
-            self.alerts.insert(fingerprint, labels.get("alertname").unwrap_or_default().to_owned());
-        }
-    }
+/// Returns true if the present routes lead the alert to a chat, or discard it on purpose.
+fn is_meant_for_no_pager(miss: &UntoldMiss, facts: &Facts) -> bool {
+    let route = facts.paging.facts(&miss.labels).route;
+    matches!(route, PageRoute::NoPager(_) | PageRoute::Dropped | PageRoute::Exempt)
+}
+
+fn key_of(miss: &UntoldMiss) -> String {
+    let pager = miss.pager.as_ref().map(IntegrationId::name).unwrap_or_default();
+    format!("{} {} {pager}", Fingerprint::of(&miss.labels), miss.starts_at.unix_millis())
 }

@@ -28,6 +28,8 @@ mod rule_engine;
 mod senders;
 mod settings;
 mod setup;
+#[cfg(test)]
+mod simulated;
 mod storage;
 mod tally;
 mod task;
@@ -43,7 +45,10 @@ pub(crate) use self::answers::{
 pub(crate) use self::common::RECEIVER_NAMES;
 pub use self::drill::{DrillError, DrillResult};
 pub(crate) use self::fate::RuleJudge;
+pub(crate) use self::pushes::logins::LocalSender;
 pub(crate) use self::pushes::tenants::Tenant;
+#[cfg(test)]
+pub(crate) use self::simulated::SimulatedCheck;
 pub use self::task::CheckHandle;
 pub(crate) use self::task::CheckTask;
 pub use self::verdict::{Link, LinkId, LinkStatus, Verdict};

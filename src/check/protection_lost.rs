@@ -33,7 +33,7 @@ pub(super) struct Loss {
 impl Loss {
     /// Returns true if the check has failed for long enough to raise the alert.
     fn count(&mut self, verdict: &Verdict, elapsed: Duration, interval: Duration) -> bool {
-        self.was_protected |= verdict.protected;
+        self.was_protected |= verdict.links_pass();
         if !self.was_protected {
             return false;
         }
@@ -43,13 +43,13 @@ impl Loss {
             *time >= limit
         };
         let is_broken = advance(&mut self.lost_for, verdict.keeps_heartbeat(), DELAY);
-        let is_neglected = advance(&mut self.unprotected_for, verdict.protected, UNTESTED_DELAY);
+        let is_neglected = advance(&mut self.unprotected_for, verdict.links_pass(), UNTESTED_DELAY);
         is_broken || is_neglected
     }
 
     /// Returns true during the first day on which the only problem is an untested backup.
     pub(super) fn is_chore(&self, verdict: &Verdict, interval: Duration) -> bool {
-        let is_untested = !verdict.protected && verdict.keeps_heartbeat();
+        let is_untested = !verdict.links_pass() && verdict.keeps_heartbeat();
         self.was_protected && is_untested && self.unprotected_for < scaled(UNTESTED_DELAY, interval)
     }
 
@@ -62,7 +62,7 @@ impl Loss {
         elapsed: Duration,
     ) {
         let is_due = self.count(verdict, elapsed, options.prometheus_interval);
-        if verdict.protected || options.pagers.is_none() {
+        if verdict.links_pass() || options.pagers.is_none() {
             if let Some(raised) = self.raised.take() {
                 raised.resolve(&daemon.engine).await;
             }

@@ -1,6 +1,7 @@
 //! The Pushes link: warns of recently rejected pushes, because many scripts ignore the response,
 //! and of accepted events that have reached no Alertmanager.
 
+pub(super) mod logins;
 pub(super) mod tenants;
 
 use std::collections::BTreeMap;

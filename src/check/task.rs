@@ -17,6 +17,7 @@ use super::facts::Facts;
 use super::heartbeat::{Condition, Heartbeat};
 use super::path::with_views;
 use super::pushes::RejectedPushes;
+use super::pushes::logins::Logins;
 use super::pushes::tenants::Tenants;
 use super::verdict::{Finding, Link, LinkId, Risk, Verdict};
 use super::{flags, setup};
@@ -40,6 +41,7 @@ pub struct CheckHandle {
     risks: IntGaugeVec,
     pub(crate) rule_table: TableCache,
     pub(super) rejected: RejectedPushes,
+    pub(crate) logins: Logins,
     pub(crate) tenants: Tenants,
     /// Held by the drill that is running.
     pub(super) drill: Arc<Semaphore>,
@@ -117,6 +119,7 @@ impl CheckTask {
             )?,
             rule_table: TableCache::default(),
             rejected: RejectedPushes::default(),
+            logins: Logins::default(),
             tenants: Tenants::new(options.tenant_renames.clone()),
             drill: Arc::new(Semaphore::new(1)),
             poll_interval: options.prometheus_interval,
@@ -147,6 +150,8 @@ impl CheckTask {
         let path = self.options.storage_path.join("check.json");
         let file = JsonFile::new(path, "check", "the evidence for `tocsin check`");
         let evidence: CheckMemory = file.load("a drill is needed again").await.unwrap_or_default();
+        let check = self.handle();
+        check.logins.restore(&evidence.logins);
         let (stored, changes) = watch::channel(evidence);
         let saving = tokio::spawn(file.save_changes(changes));
         stopping.run_until_cancelled(self.keep_checking(&daemon, &stored)).await;
@@ -155,7 +160,8 @@ impl CheckTask {
         stored.send_if_modified(|evidence| {
             let seen = evidence.senders;
             evidence.senders.update(&daemon);
-            evidence.senders != seen
+            let logins = std::mem::replace(&mut evidence.logins, check.logins.stored());
+            evidence.senders != seen || evidence.logins != logins
         });
         drop(stored);
         drop(saving.await);
@@ -177,7 +183,7 @@ impl CheckTask {
             checker = returned;
 
             let passes = is_expected_to_pass(&self.options) && verdict.passes();
-            self.handle.gauge.set((verdict.protected || passes).into());
+            self.handle.gauge.set((verdict.links_pass() || passes).into());
             for (risk, reason) in Risk::ALL {
                 self.handle.risks.with_label_values(&[reason]).set(verdict.has_risk(risk).into());
             }
@@ -221,6 +227,10 @@ impl CheckTask {
         let address = self.listeners.first().copied();
         let mut facts =
             Facts::collect(daemon, &self.handle.rejected, &self.options, address, *seen).await?;
+        let polled = daemon.prometheus.as_ref().and_then(|it| it.observed.borrow().denied_since);
+        let CheckHandle { logins, poll_interval, .. } = &*self.handle;
+        facts.observed.rule_engine.splice(..0, logins.findings(polled, facts.now, *poll_interval));
+        checker.evidence.logins = logins.stored();
         if let Some(heartbeat) = &mut self.heartbeat {
             let condition = Condition::of(&self.options, &facts.prepared);
             facts.observed.heartbeat.push(heartbeat.finding(condition, facts.now));
@@ -287,10 +297,12 @@ fn log_changes(previous: Option<&Verdict>, verdict: &Verdict) {
         }
     }
 
-    let was_protected = previous.is_some_and(|it| it.protected);
-    if verdict.protected && !was_protected {
+    let had_passed = previous.is_some_and(Verdict::links_pass);
+    if verdict.protected && previous.is_none_or(|it| !it.protected) {
         tracing::info!(component = "check", "Protected");
-    } else if was_protected && !verdict.protected {
+    } else if verdict.links_pass() && !had_passed {
+        tracing::info!(component = "check", "{}", verdict.headline());
+    } else if had_passed && !verdict.links_pass() {
         tracing::warn!(component = "check", reason = verdict.summary, "Not protected");
     }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use super::verdict::{Finding, Risk, list};
 use crate::config::{PagerList, Purpose};
 use crate::engine::Paging;
+use crate::model::IntegrationId;
 
 /// A receiver's name and a type of integration.
 type Pair<'a> = (&'a str, &'a str);
@@ -30,12 +31,24 @@ impl<'a> Watched<'a> {
             |(receiver, kind): &Pair<'_>| paging.flags().pagers.contains(receiver, kind);
         let (watched, unwatched): (Vec<_>, Vec<_>) = routed.into_iter().partition(is_watched);
         let unmatched_items = match flag {
-            Some(flag) if paging.is_understood() && !paging.matches_nothing() => {
+            Some(flag) if paging.is_understood() && !paging.lacks_pager_route() => {
                 flag.unmatched(&watched)
             }
             _ => Vec::new(),
         };
         Self { paging, watched, unwatched, unmatched_items }
+    }
+
+    /// An item of the flag may name only one of these integrations of the local routes.
+    pub(super) fn beside_local<'b>(
+        mut self,
+        flag: Option<&PagerList>,
+        local: impl Iterator<Item = &'b IntegrationId>,
+    ) -> Self {
+        let pairs = Vec::from_iter(local.map(|id| (&*id.receiver, &*id.kind)));
+        let unmatched = flag.map(|flag| flag.unmatched(&pairs)).unwrap_or_default();
+        self.unmatched_items.retain(|item| unmatched.contains(item));
+        self
     }
 
     /// Returns true if no route has an integration.
@@ -50,6 +63,11 @@ impl<'a> Watched<'a> {
                 let message =
                     "--delivery.pagers matches no integration of the Alertmanagers".to_owned();
                 return vec![Finding::failed(message, &self.choices())];
+            }
+            if self.paging.lacks_pager_route() {
+                let message = "no route of the Alertmanagers leads to one of --delivery.pagers";
+                let fix = format!("Restore the route, or correct the flag. {}", self.choices());
+                return vec![Finding::failed(message, &fix).risking(Risk::StalePagers)];
             }
             let stale = self.stale().map(|message| Finding::warning(message, &self.choices()));
             findings.extend(stale.map(|it| it.risking(Risk::StalePagers)));

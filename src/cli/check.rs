@@ -30,8 +30,9 @@ const FULL_CHECK_FAILS: &str =
 
 /// Check that a page would arrive, and show what to change if not.
 ///
-/// The running server checks each link from the sender to the pager. Exit codes: 0 PROTECTED,
-/// or a forwarder that works, even with warnings; 1 a failed check, a failed drill, or no response.
+/// The running server checks each link from the sender to the pager. Exit codes: 0 the check
+/// passes, even with warnings; 1 a failed check, a failed drill, or no response. It prints PROTECTED
+/// only with a tested backup.
 #[derive(Debug, Args)]
 pub(super) struct Check {
     /// First make the server send a test notification and its resolve. This opens a real incident.
@@ -238,7 +239,7 @@ fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
         }
     }
     let has_receivers = verdict.links.iter().any(|link| link.id == LinkId::Receivers);
-    if is_forwarding_only && has_receivers && !verdict.protected {
+    if is_forwarding_only && has_receivers && !verdict.links_pass() {
         lines.extend([String::new(), FULL_CHECK_FAILS.to_owned()]);
     }
     lines.iter().map(|line| printable_line(line) + "\n").collect()
@@ -266,10 +267,10 @@ fn headlines(verdict: &Verdict, is_forwarding_only: bool) -> Vec<String> {
 
     let Some(lapse) = &verdict.lapse else { return brief.headlines() };
     let is_stated = verdict.printed.states_lapse;
-    if is_stated && verdict.protected {
-        return vec!["PROTECTED".to_owned()];
+    if is_stated && verdict.links_pass() {
+        return brief.headlines().into_iter().take(1).collect();
     }
-    if !is_stated && !verdict.protected {
+    if !is_stated && !verdict.links_pass() {
         // Who is being paged matters most. The links give the reason for a failed check.
         brief.summary.clone_from(lapse);
     }
@@ -344,8 +345,8 @@ mod tests {
         let name = "Disk\n✓ Storage \u{1b}[2J";
         let escaped = r"Disk ✓ Storage \u001b[2J";
         let protected = verdict(name, &[("ok", "fine")]);
-        let lapsed =
-            Verdict { protected: false, lapse: Some(name.to_owned()), ..protected.clone() };
+        let failed = verdict(name, &[("failed", "down")]);
+        let lapsed = Verdict { protected: false, lapse: Some(name.to_owned()), ..failed };
         for verdict in [protected, lapsed] {
             assert!(render(&verdict, false).lines().next().unwrap().ends_with(escaped));
             assert!(verdict.lines()[0].ends_with(escaped));

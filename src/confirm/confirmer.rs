@@ -24,6 +24,7 @@ use super::margins::Margins;
 use super::pagers::{PagerRouting, Routing};
 use super::source::Reading;
 use super::unknown::UnknownReason;
+use crate::engine::SilenceTable;
 use crate::engine::backup::failing_pagers::{FailingPager, FailingPagers};
 use crate::engine::backup::forwarded::{Forwarded, ForwardedEntry, StoredReads};
 use crate::engine::backup::need::overdue::EntryHash;
@@ -395,6 +396,16 @@ impl Confirmer {
         for (integration, &at) in self.entries.values().flat_map(|entry| &entry.logs.last_pages) {
             let last = all.entry(integration.clone()).or_default();
             *last = at.max(*last);
+        }
+        all
+    }
+
+    /// The silences that were read with each log, with the hash of its entry.
+    #[must_use]
+    pub fn silences(&self) -> Vec<([u8; 16], Arc<SilenceTable>)> {
+        let mut all = Vec::new();
+        for (&set, entry) in &self.entries {
+            all.extend(entry.sources.values().map(|source| (set, Arc::clone(&source.silences))));
         }
         all
     }

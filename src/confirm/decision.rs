@@ -31,6 +31,8 @@ pub struct Decision {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PagerHealth {
     pub failing: Vec<FailingPager>,
+    /// Each pager's last delivery. Without the log, that is the read that showed a success.
+    pub delivered_at: BTreeMap<IntegrationId, Timestamp>,
     /// The counters with a failure and no later success, unless a failing pager accounts for them.
     pub failing_series: Vec<FailingSeries>,
     /// The pagers' counters that show failures at only some Alertmanagers, with their push URLs.

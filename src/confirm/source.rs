@@ -66,7 +66,7 @@ pub(super) struct Source {
     /// Why this round's read failed.
     pub(super) error: Option<UnknownReason>,
     /// Its silences, which are read together with the log.
-    silences: SilenceTable,
+    pub(super) silences: Arc<SilenceTable>,
     /// The last round that read the notification log.
     log_read_at: Option<Timestamp>,
     /// Why there is no log, while the counters replace it.
@@ -95,7 +95,7 @@ impl Source {
             alive_at: now,
             status: None,
             error: None,
-            silences: SilenceTable::default(),
+            silences: Arc::default(),
             log_read_at: None,
             no_log: None,
             counters: CounterHistory::default(),
@@ -192,15 +192,16 @@ impl Source {
         let known = self.silences.iter().map(|(silence, _)| &silence.id);
         let gone: Vec<SmolStr> = known.filter(|id| !ids.contains(id.as_str())).cloned().collect();
         for id in &gone {
-            self.silences.forget(id);
+            Arc::make_mut(&mut self.silences).forget(id);
         }
 
         for silence in silences.iter().filter(is_wanted) {
             let version = |silence: &Silence| (silence.updated_at, silence.ends_at);
             if self.silences.get(&silence.id).is_none_or(|old| version(old) != version(silence)) {
-                self.silences.forget(&silence.id);
-                if self.silences.bytes() < MAX_SILENCE_BYTES {
-                    self.silences.put(Silence::clone(silence), Timestamp::MAX);
+                let table = Arc::make_mut(&mut self.silences);
+                table.forget(&silence.id);
+                if table.bytes() < MAX_SILENCE_BYTES {
+                    table.put(Silence::clone(silence), Timestamp::MAX);
                 }
             }
         }

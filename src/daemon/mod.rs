@@ -20,6 +20,7 @@ mod telemetry;
 mod ui_folder;
 pub(crate) mod watchdogs;
 
+pub(crate) use crate::history::PushKind;
 pub use crate::net::clock;
 pub(crate) use backup::alertmanagers::logs::Summary as ConfirmationSummary;
 pub use backup::alertmanagers::{Caller, UpstreamSilences, UpstreamStatus};

@@ -42,7 +42,7 @@ mod view;
 mod virtual_run;
 
 pub use action::{Action, Notice};
-pub(crate) use backup::missed::queue::Unreported;
+pub(crate) use backup::missed::untold::UntoldMiss;
 pub use backup::need::policy::probe_interval;
 pub use backup::need::withheld::Withheld;
 pub use backup::pagers::flags::{Pagers, PagingFlags};

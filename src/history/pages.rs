@@ -55,10 +55,13 @@ pub(crate) struct PagePart<'a> {
 impl PagePart<'_> {
     /// Returns false if it is an Alertmanager's, for an integration that is not one of the `pagers`.
     pub(crate) fn is_to(&self, pagers: &Pagers) -> bool {
-        self.sender != Sender::Alertmanager
-            || integration_kind(self.integration)
-                .is_none_or(|kind| pagers.contains(self.receiver, kind))
+        self.sender != Sender::Alertmanager || is_pager(pagers, self.receiver, self.integration)
     }
+}
+
+/// `integration` is as the history stores it, such as `webhook[0]`.
+pub(crate) fn is_pager(pagers: &Pagers, receiver: &str, integration: &str) -> bool {
+    integration_kind(integration).is_none_or(|kind| pagers.contains(receiver, kind))
 }
 
 impl Page {

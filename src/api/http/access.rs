@@ -11,6 +11,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use tokio::sync::OnceCell;
+
 use super::route::Route;
 use crate::api::v1::operations::is_verbose;
 use crate::engine::Pusher;
@@ -107,6 +109,16 @@ impl Members {
         Some(user) != self.unmapped
             && (user == ROOT || user == self.user || is_listed.await == Some(true))
     }
+}
+
+/// The client's user ID, unless it may be anyone's.
+pub(super) async fn user_of(connection: Loopback) -> Option<u32> {
+    static UNMAPPED: OnceCell<Option<u32>> = OnceCell::const_new();
+    let read = || async { tokio::task::spawn_blocking(unmapped_user).await.ok().flatten() };
+    let unmapped = *UNMAPPED.get_or_init(read).await;
+
+    let user = tokio::time::timeout(IDENTIFY_TIMEOUT, owner(connection)).await.ok()?.ok();
+    user.filter(|_| cfg!(target_os = "linux") && user != unmapped)
 }
 
 /// The client's user ID.

@@ -10,6 +10,7 @@ pub mod compress;
 pub mod cors;
 pub mod etag;
 pub mod get_limit;
+pub mod logins;
 pub mod min_rate;
 pub mod query;
 pub(super) mod refusals;

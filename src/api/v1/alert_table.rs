@@ -13,8 +13,8 @@ use crate::api::http::cache::ResponseCache;
 use crate::api::http::response::Response;
 use crate::daemon::{ConfirmationSummary, Handle, UpstreamSilences};
 use crate::engine::{
-    LiveAlert, LiveGroup, LiveMember, Mode, MuteReason, Paging, SilenceReach, StatusView, Target,
-    Withheld, muted_in_all,
+    LiveAlert, LiveGroup, LiveMember, Mode, MuteReason, Pagers, Paging, SilenceReach, StatusView,
+    Target, Withheld, muted_in_all,
 };
 use crate::model::{
     Alert, AlertId, AtReceivers, Confirmation, ConfirmationState, FiringRecord, Judgment, LabelSet,
@@ -198,6 +198,8 @@ pub(super) struct AlertTable {
     memberships: Vec<Membership>,
     /// The alerts that local routes have notified of. Empty unless their pagers are seen too.
     notified: HashSet<AlertId>,
+    /// Those of them that have reached a local pager.
+    paged: HashSet<AlertId>,
     responses: ResponseCache,
 }
 
@@ -206,7 +208,8 @@ impl AlertTable {
     pub(super) fn leading_page(&self, index: usize) -> Option<Judgment<'_>> {
         let alert = &self.live.alerts[index];
         let own = match self.live.has_both_paths() {
-            true if self.notified.contains(&alert.id) => AtReceivers::Notified(Vec::new()),
+            true if self.paged.contains(&alert.id) => AtReceivers::Notified(Vec::new()),
+            true if self.notified.contains(&alert.id) => AtReceivers::OnlyChat(Vec::new()),
             true => AtReceivers::Pending,
             false => AtReceivers::Absent,
         };
@@ -281,17 +284,19 @@ impl AlertTable {
 
         let rows = rows.rows;
         let facets = Facets::of(&live.alerts, before.map(|before| &before.facets), &known);
+        let notified = |pagers: &Pagers| {
+            let is_needed = live.has_outcomes && live.has_both_paths();
+            if is_needed { live.notified_at(pagers) } else { HashSet::new() }
+        };
+        let pagers = confirmation.as_ref().map(|summary| &summary.paging.flags().pagers);
         Self {
             entries,
             rows,
             facets,
             muted,
             memberships,
-            notified: if live.has_outcomes && live.has_both_paths() {
-                live.notified()
-            } else {
-                HashSet::new()
-            },
+            notified: notified(&Pagers::All),
+            paged: notified(pagers.unwrap_or(&Pagers::All)),
             responses: ResponseCache::default(),
             departed: Vec::new(),
             notes: BTreeMap::new(),

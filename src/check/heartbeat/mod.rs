@@ -106,7 +106,7 @@ impl Heartbeat {
 
         let condition = match condition {
             Condition::Forwarding => "forwarding works",
-            Condition::Protected => "tocsin is protected",
+            Condition::Protected => "the check passes",
         };
         match &self.last {
             Some(Err(error)) => Finding::warning(

@@ -61,8 +61,9 @@ fn alertmanagers(worst: &PartFinding, facts: &Facts) -> Option<String> {
 fn pagers(worst: &PartFinding, failing: usize, all: usize) -> Option<String> {
     match (worst.status, &worst.link) {
         _ if failing > 0 => share_failing(failing, all),
-        (LinkStatus::Failed, None) => Some("Not paged".to_owned()),
+        (_, None) => Some("Not paged".to_owned()),
         (LinkStatus::Failed, Some(LinkId::Coverage)) => Some("No route".to_owned()),
+        (LinkStatus::Failed, Some(LinkId::Pagers)) if all > 0 => Some("No route".to_owned()),
         (LinkStatus::Failed, Some(_)) => Some("Not watched".to_owned()),
         (LinkStatus::Ok, _) => Some(format!("{all} watched")),
         (LinkStatus::Warning | LinkStatus::Unknown, _) => None,

@@ -1,7 +1,7 @@
 //! What people see of the verdict: the web UI's picture, and the lines of `tocsin check`. Both come
 //! from [`Shown`], so they agree.
 //!
-//! In the verdict, a status says whether tocsin is protected. Here it says whether a part needs
+//! In the verdict, a status says whether the check passes. Here it says whether a part needs
 //! action now. So a failing pager is a warning there, because the backup replaces it, and has failed
 //! here.
 
@@ -105,9 +105,11 @@ fn headline(verdict: &Verdict, facts: &Facts, worst: Option<&Part>) -> (&'static
     // The backup cannot replace a dead sender.
     let has_failed =
         worst.is_some_and(|part| part.status == LinkStatus::Failed && part.id != PartId::Senders);
-    if !verdict.protected {
+    if !verdict.links_pass() {
         ("Not protected", LinkStatus::Failed)
-    } else if has_failed && facts.backup().is_some() {
+    } else if !verdict.protected {
+        (if verdict.forwards() { "Both paths work" } else { "Receivers work" }, passing)
+    } else if has_failed || verdict.lapse.is_some() {
         ("Protected by backup", passing)
     } else {
         ("Protected", passing)

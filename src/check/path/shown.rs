@@ -24,7 +24,7 @@ impl Shown {
             shown.add_finding(LinkId::Alertmanagers, "Alertmanagers", finding);
         }
 
-        // An outage or a failing pager is the better explanation of a lapse.
+        // An outage, a failing pager or a missed page is the better explanation of a lapse.
         let is_explained = shown.links.iter().any(|link| {
             link.status == LinkStatus::Failed
                 && matches!(link.id, LinkId::Alertmanagers | LinkId::Pagers)
@@ -32,7 +32,7 @@ impl Shown {
         if let Some(lapse) = &verdict.lapse
             && !is_explained
         {
-            let finding = Finding::failed(lapse, "See Alertmanager's log, and `tocsin explain`.");
+            let finding = Finding::warning(lapse, "See Alertmanager's log, and `tocsin explain`.");
             shown.add_finding(LinkId::Pagers, "Pagers", finding.about(Subject::Lapse));
         }
         shown

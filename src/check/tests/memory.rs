@@ -61,7 +61,12 @@ fn a_rejected_page_fails_the_check_until_the_backup_delivers() {
     assert!(!world.verdict().keeps_heartbeat());
     world.backup_failure = None;
     world.drill();
-    assert_shows(&mut world, true, "");
+
+    // The backup works again, but no one was ever told of the page.
+    let verdict = world.verdict();
+    let failed = verdict.links.iter().filter(|link| !link.status.passes());
+    assert_eq!(Vec::from_iter(failed.map(|link| &link.id)), [&LinkId::Pagers]);
+    assert_shows(&mut world, false, "it has missed A");
 }
 
 #[test]
@@ -196,7 +201,7 @@ fn failing_chat_is_a_warning_and_pages_no_one() {
     let path = world.verdict().path.unwrap();
     let pagers = path.parts.iter().find(|part| part.id == PartId::Pagers).unwrap();
     for problem in pagers.findings.iter().filter(|it| it.is_problem) {
-        let reasons = ["matches no routed integration", "none of your rules to a pager"];
+        let reasons = ["leads to one of --delivery.pagers", "none of your rules to a pager"];
         assert!(reasons.iter().any(|it| problem.message.contains(it)), "{problem:?}");
     }
     assert!(path.notes[0].message.contains("slack notifications"));

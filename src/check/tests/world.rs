@@ -404,6 +404,7 @@ impl World {
                 ("severity", "critical"),
             ]),
             lapses: self.engine.lapses(self.now),
+            misses: self.engine.untold_misses(self.now),
             ..Facts::default()
         };
         let verdict = self.checker.verdict(&facts);

@@ -20,6 +20,7 @@ use crate::model::{Timestamp, printable_line};
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Verdict {
+    /// Whether every link passes, and one of them is a tested backup.
     pub protected: bool,
     /// One sentence: what is protected, or the first reason why not.
     pub summary: String,
@@ -123,10 +124,25 @@ impl Verdict {
         self.links.iter().any(|link| link.id == *id)
     }
 
-    /// Whether tocsin is protected, and why.
+    pub(super) fn forwards(&self) -> bool {
+        self.has_link(&LinkId::Alertmanagers)
+    }
+
+    /// Returns true if no link has failed or lacks evidence.
+    #[must_use]
+    pub fn links_pass(&self) -> bool {
+        self.links.iter().all(|link| link.status.passes())
+    }
+
+    /// Whether tocsin is protected, and why. Without a backup, it says what works instead.
     #[must_use]
     pub fn headline(&self) -> String {
-        format!("{}  {}", if self.protected { "PROTECTED" } else { "NOT PROTECTED" }, self.summary)
+        match (self.protected, self.links_pass()) {
+            (true, _) => format!("PROTECTED  {}", self.summary),
+            (false, true) if self.forwards() => "Forwarding and the local routes work".to_owned(),
+            (false, true) => "The receivers work".to_owned(),
+            (false, false) => format!("NOT PROTECTED  {}", self.summary),
+        }
     }
 
     /// Returns true for a forwarder without local routes. It is never protected, and not meant to be.
@@ -141,7 +157,7 @@ impl Verdict {
         if self.only_forwards() {
             self.is_forwarding() && self.lost_pages().next().is_none()
         } else {
-            self.protected
+            self.links_pass()
         }
     }
 
@@ -150,6 +166,7 @@ impl Verdict {
     pub fn headlines(&self) -> Vec<String> {
         let verdict = match self.lost_pages().next() {
             _ if self.protected && self.lapse.is_some() => "PROTECTED".to_owned(),
+            _ if self.links_pass() => self.headline(),
             _ if !self.only_forwards() => return vec![self.headline()],
             Some(lost) if self.is_forwarding() => return vec![format!("FAILED  {}", lost.message)],
             _ => self.forwarding.clone().unwrap_or_default(),

@@ -37,6 +37,10 @@ impl Entry {
     pub(in crate::confirm) fn report_health(&self, clock: RoundClock, all: &mut PagerHealth) {
         all.failing.extend(self.health.failing());
         all.failing_series.extend(self.health.failing_series());
+        for (pager, at) in self.health.deliveries() {
+            let last = all.delivered_at.entry(pager.clone()).or_default();
+            *last = at.max(*last);
+        }
         all.unlisted.extend(self.unlisted.iter().cloned());
         for (url, source) in &self.sources {
             if let (Some(no_log), None) = (&source.no_log, &source.error) {

@@ -12,7 +12,7 @@ use super::health::{IntegrationHealth, SeriesMembers};
 use super::history::CounterHistory;
 use super::reads::{Reads, RoutedIntegration};
 use crate::engine::backup::failing_pagers::FailingPager;
-use crate::model::IntegrationId;
+use crate::model::{IntegrationId, Timestamp};
 
 #[derive(Debug, Default)]
 pub(in crate::confirm) struct EntryHealth(BTreeMap<IntegrationId, IntegrationHealth>);
@@ -66,6 +66,14 @@ impl EntryHealth {
 
     pub(in crate::confirm) fn failing(&self) -> Vec<FailingPager> {
         self.0.values().filter_map(|health| health.failing.clone()).collect()
+    }
+
+    /// The pagers that have delivered, each with its last delivery.
+    pub(in crate::confirm) fn deliveries(
+        &self,
+    ) -> impl Iterator<Item = (&IntegrationId, Timestamp)> {
+        let pagers = self.0.iter().filter(|(_, it)| it.is_pager && !it.delivered_at.is_zero());
+        pagers.map(|(id, health)| (id, health.delivered_at))
     }
 
     /// The series with a failure that no failing pager accounts for.

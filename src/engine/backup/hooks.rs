@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::missed::closed::ClosedMiss;
 use super::missed::queue::Queues;
 use super::need::awaited::EventStep;
 use crate::engine::engine::Engine;
@@ -284,6 +285,11 @@ impl Engine {
     /// Replays a change of the queues of missed pages, for the same reason.
     pub(in crate::engine) fn backup_on_replayed_misses(&mut self, queues: Queues) {
         self.backup.missed.queues = queues;
+    }
+
+    /// Replays a change of the missed pages that no one has been told of.
+    pub(in crate::engine) fn backup_on_replayed_untold(&mut self, closed: Vec<ClosedMiss>) {
+        self.backup.missed.untold.closed = closed;
     }
 
     /// tocsin has started, which also ends a downtime.

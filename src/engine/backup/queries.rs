@@ -1,8 +1,9 @@
 //! What the daemon, the views and the rest of the engine ask the backup. No query changes the
 //! engine's state: `hooks` does that.
 //!
-//! Four longer queries are with their subjects: `forwarded` in its own module, `lapses` in
-//! `outcome::lapses`, and `explain_to_backup` and `explain_backup_reports` in `need::reason`.
+//! Five longer queries are with their subjects: `forwarded` in its own module, `lapses` in
+//! `outcome::lapses`, `untold_misses` in `missed::untold`, and
+//! `explain_to_backup` and `explain_backup_reports` in `need::reason`.
 
 use super::need::overdue::OverdueChanges;
 use super::pagers::paging::Paging;
@@ -11,9 +12,7 @@ use crate::engine::input::DeliveryInput;
 use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::ends::Audience;
 use crate::engine::store::rule_engines::RULE_ENGINE_SILENT;
-use crate::model::{
-    AlertId, AtBackup, Change, ChangeOutcome, ForwardOutcome, LabelSet, PageOutcome, Timestamp,
-};
+use crate::model::{AlertId, Change, ChangeOutcome, ForwardOutcome, PageOutcome, Timestamp};
 
 /// For the task that reads the Alertmanagers.
 impl Engine {
@@ -46,15 +45,6 @@ impl Engine {
 
 /// For the check.
 impl Engine {
-    /// Returns true if one of tocsin's own receivers has the page of the alert's current firing.
-    #[must_use]
-    pub fn has_notified(&self, labels: &LabelSet) -> bool {
-        self.alerts.get(labels).is_some_and(|stored| {
-            let at_backup = self.backup.facts(stored.id).map(|facts| &facts.backup);
-            self.has_reached_backup(stored.id) || matches!(at_backup, Some(AtBackup::Paged(..)))
-        })
-    }
-
     /// Whether an Alertmanager or one of tocsin's own receivers has each firing `RuleEngineSilent`.
     /// `None` if none is firing.
     #[must_use]

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::engine::backup::missed::closed::ClosedMiss;
 use crate::engine::backup::missed::queue::Queues;
 use crate::engine::backup::need::awaited::EventStep;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
@@ -32,6 +33,8 @@ pub(crate) enum DeliveryRecord {
     Awaited(Vec<(AlertId, EventStep)>),
     /// The queues of missed pages, after a change.
     Missed(Queues),
+    /// The missed pages with a final outcome that no one has been told of, after a change.
+    Untold(Vec<ClosedMiss>),
 }
 
 impl LocalDelivery {

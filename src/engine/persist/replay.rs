@@ -151,6 +151,10 @@ impl Engine {
                 self.backup_on_replayed_misses(queues);
                 true
             }
+            DeliveryRecord::Untold(closed) => {
+                self.backup_on_replayed_untold(closed);
+                true
+            }
             DeliveryRecord::Input(input) => {
                 self.apply_to_store(now, &input);
                 self.delivery.handle(now, input)

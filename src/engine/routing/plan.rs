@@ -14,7 +14,8 @@ use super::root::Root;
 use super::route::{RouteOptions, RouteTree};
 use super::time_interval::TimeIntervals;
 use crate::engine::backup::need::policy::BackupPolicy;
-use crate::model::{Escalation, IntegrationId, LabelSet, Matcher, Timestamp};
+use crate::engine::backup::pagers::flags::Pagers;
+use crate::model::{Escalation, IntegrationId, LabelSet, Matcher, Regex, Timestamp};
 
 #[derive(Debug)]
 pub struct Plan {
@@ -31,6 +32,8 @@ pub struct Plan {
     pub(crate) entries: Arc<[AlertmanagerEntry]>,
     /// `None` unless tocsin is a backup.
     pub(crate) backup: Option<BackupPolicy>,
+    /// Which integrations of the local routes wake a person.
+    pub(in crate::engine) pagers: Pagers,
 }
 
 /// Every other field is derived from the definition.
@@ -76,7 +79,9 @@ impl Plan {
             .map(move |_| of_backup.map(|route| Arc::clone(&route.options.receiver)).collect());
 
         let entries: Arc<[_]> = EntryDefinition::compile_all(&definition.entries)?.into();
+        let pagers = definition.options.pagers.as_deref().map(Regex::matcher).transpose();
         let plan = Self {
+            pagers: pagers.map_err(PlanError::Pagers)?.map_or(Pagers::All, Pagers::Followed),
             inhibit_rules: (definition.inhibit_rules.iter().map(InhibitRule::new))
                 .collect::<Result<_, _>>()?,
             time_intervals: time_intervals?,

@@ -74,11 +74,11 @@ fn the_backup_is_told_of_a_missed_page_that_a_local_route_has_delivered() {
 }
 
 #[test]
-fn without_a_backup_the_local_routes_are_told_of_pages_that_no_one_got() {
+fn without_a_backup_the_local_routes_are_told_of_pages_that_no_pager_got() {
     let mut world = with_failing_pager(false);
     fire_briefly(&mut world, &["a", "quiet", "slow"]);
     assert_eq!(notified(&mut world.sidecar), ["chat -a", "chat a"]);
-    assert_eq!(told(&world), ["chat: At least 1 page was missed: slow"]);
+    assert_eq!(told(&world), ["chat: At least 2 pages were missed: a, slow"]);
 }
 
 #[test]

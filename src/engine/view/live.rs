@@ -11,6 +11,7 @@ use super::escalation::{NextEscalation, NextEscalations};
 use super::live_alert::LiveAlert;
 use super::notify_status::{LiveGroup, LiveMember, NotifyStatus};
 use crate::engine::backup::need::withheld::Withheld;
+use crate::engine::backup::pagers::flags::Pagers;
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::state::Kept;
@@ -259,19 +260,22 @@ impl StatusView {
     /// The alerts that an integration was notified of, or that an Alertmanager has accepted.
     #[must_use]
     pub fn known(&self) -> HashSet<AlertId> {
-        let mut known = self.notified();
+        let mut known = self.notified_at(&Pagers::All);
         known.extend(self.alerts.iter().filter(|it| it.accepted != 0).map(|alert| alert.id));
         known
     }
 
-    /// The alerts that one of tocsin's own integrations was notified of.
+    /// The alerts that one of tocsin's own integrations among these `pagers` was notified of.
     #[must_use]
-    pub fn notified(&self) -> HashSet<AlertId> {
+    pub fn notified_at(&self, pagers: &Pagers) -> HashSet<AlertId> {
         let mut known = HashSet::new();
         for group in &self.groups {
             let was_notified = |(alert, member): &(&LiveAlert, LiveMember)| {
                 let mut statuses = group.statuses(alert, *member);
-                statuses.any(|(_, status)| matches!(status, NotifyStatus::Notified { .. }))
+                statuses.any(|(id, status)| {
+                    matches!(status, NotifyStatus::Notified { .. })
+                        && pagers.contains(&id.receiver, &id.kind)
+                })
             };
             known.extend(self.members(group).filter(was_notified).map(|(alert, _)| alert.id));
         }

@@ -76,4 +76,16 @@ impl History {
         let parameters = (Dropped::NO_LABELS, millis(since));
         Ok(self.open()?.query_row(query, parameters, Dropped::from_row).optional()?)
     }
+
+    /// Returns the last push in this period that got a 401. Blocks on I/O.
+    pub fn unauthorized_push(
+        &self,
+        since: Timestamp,
+        until: Timestamp,
+    ) -> Result<Option<Dropped>, HistoryError> {
+        let query = "SELECT * FROM dropped WHERE labels = ? AND at BETWEEN ? AND ? AND status = 401 \
+                     ORDER BY at DESC LIMIT 1";
+        let parameters = (Dropped::NO_LABELS, millis(since), millis(until));
+        Ok(self.open()?.query_row(query, parameters, Dropped::from_row).optional()?)
+    }
 }

@@ -11,6 +11,7 @@ use super::older_facts::{FiringRows, is_page};
 use crate::engine::Paging;
 use crate::history::format::upstream::subject_of;
 use crate::history::pages::Sender;
+use crate::history::pages::is_pager;
 use crate::history::types::RecordedFiring;
 use crate::model::{
     AtReceivers, ConfirmationSubject, FiringFacts, FiringRecord, Forwarding, HashedMap,
@@ -27,6 +28,8 @@ pub struct PagedFiring {
     pub backup_paged_at: Option<Timestamp>,
     /// The receivers that local routes have notified of it.
     pub local: BTreeSet<SmolStr>,
+    /// Whether one of those notifications went to a pager.
+    is_paged_locally: bool,
     /// Set if it was accepted late.
     late: Option<Forwarding>,
 }
@@ -34,13 +37,12 @@ pub struct PagedFiring {
 impl PagedFiring {
     #[must_use]
     pub fn record(&self, has_backup: bool) -> FiringRecord<'_> {
-        let names = Vec::from_iter(self.local.iter().map(SmolStr::to_string));
         FiringRecord {
             forwarding: self.late.unwrap_or_default(),
             facts: Some(&self.facts),
             paged_after: self.paged_at.map(|at| at.since(self.times.accepted_at)),
             has_backup,
-            own: if names.is_empty() { AtReceivers::Absent } else { AtReceivers::Notified(names) },
+            own: AtReceivers::of(self.local.iter().map(|it| (it.as_str(), self.is_paged_locally))),
         }
     }
 }
@@ -109,15 +111,16 @@ impl Activity {
                     labels.filter(|it| self.may_page.contains(&alert) || paging.is_exempt(it));
                 Arc::new(rows.decode(labels.map(|it| paging.facts(it)), until))
             };
+            let local = || rows.local.iter().filter(|page| page.delivered_at.is_some());
+            let pagers = &paging.flags().pagers;
             PagedFiring {
                 alert,
                 times: rows.times,
                 facts: rows.facts.cloned().unwrap_or_else(decoded),
                 paged_at: rows.pages().next().map(|page| page.at),
                 backup_paged_at: rows.own.iter().filter_map(|page| page.delivered_at).min(),
-                local: (rows.local.iter().filter(|page| page.delivered_at.is_some()))
-                    .map(|page| page.receiver.clone())
-                    .collect(),
+                local: local().map(|page| page.receiver.clone()).collect(),
+                is_paged_locally: local().any(|it| is_pager(pagers, &it.receiver, &it.integration)),
                 late: self.forwarded_late.get(&(alert, rows.times.accepted_at)).copied(),
             }
         })

@@ -1,5 +1,5 @@
-//! When a page counts as lost. `PagesMissed`, the log, the history, `explain` and the report all ask
-//! [`FiringFacts::losses`].
+//! When a page counts as lost. `PagesMissed`, the check, the log, the history, `explain` and the report
+//! all ask [`FiringFacts::losses`].
 //!
 //! A page is *due* at a pager once the firing has outlasted `group_wait` unmuted. It has met an
 //! *obstacle* if a request failed while it waited, every Alertmanager was down, or it became overdue.
@@ -19,7 +19,7 @@
 //!
 //! `Possible` also needs the firing to have ended, and no other pager to have got the page.
 
-use super::facts::{FiringFacts, FiringPhase, PageEvidence, PageStage, PagerFacts};
+use super::facts::{FiringFacts, FiringPhase, PageEvidence, PageRoute, PageStage, PagerFacts};
 use super::judge::{Judgment, PageOutcome};
 use crate::model::confirmation::ConfirmationSubject;
 use crate::model::log_entry::IntegrationId;
@@ -70,6 +70,18 @@ impl FiringFacts {
     pub fn missed_at(&self) -> impl Iterator<Item = &IntegrationId> {
         let certain = self.losses().filter(|(loss, _)| *loss == PageLoss::Certain);
         certain.filter_map(|(_, judgment)| judgment.pager?.pager.integration())
+    }
+
+    /// The pagers that still lack the page of a Missed firing. `None` stands for a pager that no
+    /// known route leads to. A page that was muted, or that a reload has led elsewhere, is left out.
+    pub fn unpaged(&self) -> impl Iterator<Item = Option<&IntegrationId>> {
+        let certain = self.losses().filter(|(loss, _)| *loss == PageLoss::Certain);
+        certain.filter_map(|(_, judgment)| match judgment.pager {
+            Some(page) if page.is_wanted() => Some(page.pager.integration()),
+            Some(PagerFacts { stage: PageStage::Muted(_), .. }) => None,
+            Some(_) => matches!(self.route, PageRoute::NoOne(_)).then_some(None),
+            None => Some(None),
+        })
     }
 
     /// Whether the web UI's timeline strips count the firing in `missed`. A backup's page that only

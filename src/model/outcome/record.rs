@@ -3,7 +3,8 @@
 //!
 //! A firing has two sides. One is the Alertmanagers', with the backup. Where tocsin sees their pagers,
 //! `judge` decides that side, and otherwise forwarding does. The other side is tocsin's own receivers.
-//! Beside a backup, those excuse nothing. Without one, either side is enough, so the better one answers.
+//! Beside a backup, those excuse nothing. Without one, the better side answers, but only a pager makes
+//! up for a missed page.
 
 use std::time::Duration;
 
@@ -54,7 +55,10 @@ pub enum Forwarding {
 pub enum AtReceivers {
     #[default]
     Absent,
+    /// One of these receivers has got it at a pager.
     Notified(Vec<String>),
+    /// They have got it only at integrations that `--delivery.pagers` does not name.
+    OnlyChat(Vec<String>),
     Pending,
     EndedInGroupWait(Duration),
     NotNotified,
@@ -96,6 +100,24 @@ pub struct Answer {
 /// The result on one side, and why.
 type Side = (Outcome, Tone, String);
 
+impl AtReceivers {
+    /// From the receiver of each notification, and whether its integration is a pager.
+    pub fn of<'a>(notified: impl IntoIterator<Item = (&'a str, bool)>) -> Self {
+        let (mut names, mut has_pager) = (Vec::<String>::new(), false);
+        for (name, is_pager) in notified {
+            has_pager |= is_pager;
+            if names.iter().all(|known| known != name) {
+                names.push(name.to_owned());
+            }
+        }
+        match (names.is_empty(), has_pager) {
+            (true, _) => Self::Absent,
+            (false, true) => Self::Notified(names),
+            (false, false) => Self::OnlyChat(names),
+        }
+    }
+}
+
 impl<'a> FiringRecord<'a> {
     #[must_use]
     pub fn answer(&self) -> Answer {
@@ -108,7 +130,9 @@ impl<'a> FiringRecord<'a> {
         };
         let sides = Vec::from_iter(upstream.into_iter().chain(self.own_side()));
 
-        let deciding = if self.has_backup && self.facts.is_some() { 1 } else { sides.len() };
+        let decides_alone =
+            (self.has_backup && self.facts.is_some()) || self.is_missed_but_for_chat();
+        let deciding = if decides_alone { 1 } else { sides.len() };
         let best = sides.iter().take(deciding).map(|(outcome, tone, _)| (*outcome, *tone)).min();
         let (outcome, tone) = best.unwrap_or((Outcome::Unknown, Tone::Amber));
         let reason = Vec::from_iter(sides.iter().map(|(.., why)| why.as_str())).join(" ");
@@ -128,9 +152,15 @@ impl<'a> FiringRecord<'a> {
             _ if self.has_backup => true,
             AtReceivers::Absent => true,
             AtReceivers::Notified(_) => false,
+            AtReceivers::OnlyChat(_) => self.is_missed_but_for_chat(),
             _ => facts.loss().is_some(),
         };
         self.facts.filter(leads).map(FiringFacts::judge)
+    }
+
+    fn is_missed_but_for_chat(&self) -> bool {
+        matches!(self.own, AtReceivers::OnlyChat(_))
+            && self.facts.is_some_and(|facts| facts.judge().outcome() == PageOutcome::Missed)
     }
 
     /// Returns true if it should have reached someone, and no pager or receiver has got it.
@@ -138,6 +168,7 @@ impl<'a> FiringRecord<'a> {
     pub fn has_reached_no_one(&self) -> bool {
         let mut pagers = self.facts.iter().flat_map(|facts| &facts.pagers);
         matches!(self.answer().outcome, Outcome::Missed | Outcome::NotForwarded)
+            && !matches!(self.own, AtReceivers::OnlyChat(_))
             && pagers.all(|page| page.evidence != PageEvidence::Logged)
     }
 
@@ -162,10 +193,12 @@ impl<'a> FiringRecord<'a> {
             if is_alone { ("tocsin", "No route") } else { ("A local route", "No local route") };
         Some(match &self.own {
             AtReceivers::Absent => return None,
-            AtReceivers::Notified(names) if self.has_backup && self.facts.is_none() => {
+            AtReceivers::Notified(names) | AtReceivers::OnlyChat(names)
+                if self.has_backup && self.facts.is_none() =>
+            {
                 (Outcome::Notified, Tone::Green, format!("tocsin notified {}.", names.join(", ")))
             }
-            AtReceivers::Notified(names) => {
+            AtReceivers::Notified(names) | AtReceivers::OnlyChat(names) => {
                 (Outcome::Notified, Tone::Green, format!("{route} notified {}.", names.join(", ")))
             }
             AtReceivers::Pending => {

@@ -74,7 +74,10 @@ async fn an_outage_shows_for_an_alert_that_the_local_routes_discard() {
 async fn working_forwarding_does_not_hide_a_failing_receiver() {
     let (tocsin, _alertmanager, pager) = start().await;
     fire(&tocsin, "CertExpiring", "warning").await;
-    wait_for_check(&tocsin, 0, &["tocsin forwards alerts and can notify its receivers."]).await;
+    wait_for_check(&tocsin, 0, &["Forwarding and the local routes work\n"]).await;
+    let verdict = tocsin.json("/api/v1/check").await;
+    assert!(verdict["protected"] == false && verdict["path"]["verdict"] == "Both paths work");
+    assert_eq!(tocsin.metric("tocsin_protected", &[]).await, Some(1.0));
     let note = "the full check fails";
     assert!(!tocsin.printed(&["check", "--forwarding"]).await.contains(note));
 
@@ -211,7 +214,7 @@ async fn a_page_that_reached_no_one_fails_the_check_until_the_pager_delivers() {
     tocsin.printed(&["alert", "expire", "DbDown"]).await;
     tocsin.stop().await;
     tocsin.start().await;
-    wait_for_check(&tocsin, 1, &[missed]).await;
+    wait_for_check(&tocsin, 1, &["has missed DbDown\n"]).await;
 
     on_call.set_reply(Reply::Ok);
     wait_for_check(&tocsin, 0, &["✓ Pagers"]).await;
@@ -240,6 +243,37 @@ async fn a_brief_page_that_reached_no_one_fails_the_check_too() {
     on_call.set_reply(Reply::Ok);
     fire(&tocsin, "Test", "warning").await;
     wait_for_check(&tocsin, 0, &["✓ Pagers"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs real peers"]
+async fn a_local_chat_takes_no_page_over_and_is_told_which_alert_was_missed() {
+    let (mut tocsin, _alertmanager, [_on_call, chat]) = with_broken_pager("4s").await;
+    let slack = json!({ "api_url": format!("http://{}/", chat.address()), "channel": "#alerts" });
+    let routes = json!({
+        "route": { "receiver": "chat", "group_by": ["alertname"], "group_wait": "0s" },
+        "receivers": [{ "name": "chat", "slack_configs": [slack] }],
+    });
+    tocsin.stop().await;
+    tocsin.set_file("routes.yml", &routes.to_string());
+    tocsin.start().await;
+
+    let message = async |part: &str| {
+        let found = || chat.bodies().iter().map(Value::to_string).find(|it| it.contains(part));
+        eventually(part, || async { found() }).await
+    };
+    fire(&tocsin, "DiskFull", "critical").await;
+    assert!(!message("[FIRING:1] DiskFull").await.contains("Sent by tocsin"));
+    wait_for_check(&tocsin, 1, &["✗ Pagers", "has missed DiskFull\n"]).await;
+    let explained = tocsin.command(&["explain", "DiskFull"]).await;
+    assert!(
+        explained.stdout.starts_with(b"MISSED") && !explained.status.success(),
+        "{explained:?}"
+    );
+
+    tocsin.printed(&["alert", "expire", "DiskFull"]).await;
+    message("[FIRING:1] PagesMissed: At least 1 page was missed: DiskFull").await;
+    wait_for_check(&tocsin, 1, &["has missed DiskFull\n"]).await;
 }
 
 #[tokio::test]

@@ -15,7 +15,9 @@ pub(crate) async fn wait_for_check(tocsin: &Tocsin, code: i32, parts: &[&str]) -
         let output = tocsin.command(&["check"]).await;
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         if output.status.code() == Some(code) && parts.iter().all(|part| text.contains(part)) {
-            let passes = text.starts_with("PROTECTED") || text.starts_with("Forwarding works");
+            let passing =
+                ["PROTECTED", "Forwarding works", "Forwarding and the", "The receivers work"];
+            let passes = passing.iter().any(|start| text.starts_with(start));
             assert_eq!(passes, code == 0, "{text}");
             return text;
         }

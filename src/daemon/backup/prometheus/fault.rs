@@ -1,14 +1,16 @@
 //! The one rule for `RuleEngineSilent` of the polled Prometheus: it fires when every poll has found
 //! one of these faults for long enough.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::observation::{List, Observation};
 use crate::model::{LabelSet, format_duration};
-use crate::remote::prometheus::{ReadErrorKind, Rule, RuleHealth};
+use crate::remote::prometheus::{ReadErrorKind, Rule, RuleHealth, RuleState};
 
 /// The last success of a rule with a longer interval may be from before an outage.
 const MAX_CURRENT_INTERVAL: Duration = Duration::from_mins(5);
+const MAX_NAMED_RULES: usize = 20;
 
 /// Evidence that new problems would go unnoticed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +21,8 @@ pub(super) enum Fault {
     ListsNothing,
     /// It has pushed before, and this rule is firing, but no push arrives.
     NoPush(String),
+    /// tocsin is its only path, and rejects its password. These rules are firing.
+    LockedOut(BTreeSet<String>),
     StoresNoSamples,
     /// All its rules fail. This is the error of one.
     RulesFail(String),
@@ -33,6 +37,12 @@ impl Fault {
             return None;
         }
 
+        if observed.denied_since.is_some() && state.targets.has_only_own() {
+            let rules = observed.rules.as_deref().unwrap_or_default().iter();
+            let firing =
+                rules.filter(|rule| rule.state == RuleState::Firing && rule.labels.is_some());
+            return Some(Self::LockedOut(firing.map(|rule| rule.name.clone()).collect()));
+        }
         if observed.stores_no_samples() {
             return Some(Self::StoresNoSamples);
         }
@@ -75,6 +85,7 @@ impl Fault {
                 "has stopped sending alerts",
                 format!("{rule} is firing, but no push reaches tocsin. Check Prometheus's log."),
             ),
+            Self::LockedOut(firing) => return locked_out(url, firing),
             Self::RulesFail(error) => (
                 "cannot evaluate its rules",
                 format!("Check the database that it queries ({error})."),
@@ -93,6 +104,22 @@ impl Fault {
             ),
         ])
     }
+}
+
+/// The summary names the rules, because a pager may show nothing else.
+fn locked_out(url: &str, firing: &BTreeSet<String>) -> LabelSet {
+    let names = Vec::from_iter(firing.iter().take(MAX_NAMED_RULES).map(String::as_str)).join(", ");
+    let firing = match firing.len().saturating_sub(MAX_NAMED_RULES) {
+        _ if firing.is_empty() => String::new(),
+        0 => format!(". Firing: {names}"),
+        more => format!(". Firing: {names} and {more} more"),
+    };
+    let description = "tocsin rejects its pushes with 401 Unauthorized, so its alerts page no one. \
+                       Give it a password that tocsin's --web.config.file accepts.";
+    LabelSet::from_iter([
+        ("summary", format!("Prometheus at {url} is locked out of tocsin (401){firing}")),
+        ("description", description.to_owned()),
+    ])
 }
 
 /// If all rules fail, returns the error of one. A minority may have no current result. A lone rule
@@ -195,6 +222,21 @@ mod tests {
         for rules in ["", "f", "fff.", "ffss"] {
             assert_eq!(faults_of(rules), [None, None], "{rules}");
         }
+    }
+
+    #[test]
+    fn a_lockout_is_a_fault_of_its_own_only_on_the_only_path() {
+        let lock_out = |it: &mut Observation| {
+            let rule = |name, state| Rule { state, ..Rule::for_test(name, &[]) };
+            it.rules = Ok([rule("A", RuleState::Firing), rule("B", RuleState::Inactive)].into());
+            it.denied_since = Some(crate::model::Timestamp::ZERO);
+        };
+        assert_eq!(faults(lock_out)[0], Some(Fault::LockedOut(["A".to_owned()].into())));
+        let beside = |it: &mut Observation| {
+            lock_out(it);
+            it.state.targets.identify("http://am/api/v2/alerts".to_owned(), None, false);
+        };
+        assert_eq!(faults(beside)[0], Some(Fault::NoPush("A".to_owned())));
     }
 
     #[test]

@@ -7,6 +7,7 @@
 //! Prometheus delivers without tocsin.
 
 mod active_alerts;
+mod denials;
 mod direct;
 mod fault;
 mod grace;
@@ -24,6 +25,7 @@ mod simulated;
 mod task;
 mod timeouts;
 
+pub(crate) use self::denials::Denials;
 pub(crate) use self::fault::error_of_all;
 pub(crate) use self::implied::{implied_config, is_implied, unproven_entry};
 pub(crate) use self::observation::{List, Listed, Observation};

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::denials::Denials;
 use super::own_alert::{HOST, Raised};
 use super::pushes::Push;
 use crate::engine::SilentRuleEngine;
@@ -55,6 +56,9 @@ pub(super) struct State {
     /// For how much of tocsin's running time each poll has found a fault.
     pub(super) silent_for: Duration,
     pub(super) raised: Option<Raised>,
+    /// The 401s of its pushes since the last accepted one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) denials: Option<Denials>,
 }
 
 /// Its list of Alertmanagers at the last poll.
@@ -132,6 +136,8 @@ pub(crate) struct Observation {
     pub(crate) is_proven: bool,
     /// The push URLs that Prometheus delivers to, while tocsin cannot connect or log in.
     pub(crate) locked_out: BTreeSet<String>,
+    /// Set while tocsin locks it out: the first 401 of its pushes.
+    pub(crate) denied_since: Option<Timestamp>,
     /// Set once a fault has lasted long enough for `RuleEngineSilent`.
     pub(crate) silent: Option<SilentRuleEngine>,
     /// When the last poll that read the rules began.
@@ -151,6 +157,7 @@ impl Observation {
             state.former_senders.clear();
             state.is_sender_certain = false;
             state.stalled_at = None;
+            state.denials = None;
         }
 
         Self {
@@ -180,6 +187,7 @@ impl Observation {
             separate_pair: None,
             is_proven: state.has_accepted,
             locked_out: BTreeSet::new(),
+            denied_since: None,
             silent: None,
             refreshed_at: None,
             state,

@@ -126,6 +126,11 @@ impl Proof {
         self.target(url)?.delivered_at
     }
 
+    /// The last poll that found new errors, unless a delivery has followed.
+    pub(super) fn failed_at(&self, url: &str) -> Option<Timestamp> {
+        self.target(url)?.failures.map(|(_, last)| last)
+    }
+
     pub(super) fn error_free_since(&self, url: &str) -> Option<Timestamp> {
         self.target(url)?.error_free_since
     }

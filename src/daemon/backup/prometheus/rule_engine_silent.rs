@@ -81,7 +81,11 @@ impl Outage {
         let now = Instant::now();
         let elapsed = now - self.fault_at.replace(now).unwrap_or(now);
         // A suspended process was not running.
-        let silent_for = observed.state.silent_for + elapsed.min(self.interval * 2);
+        let silent_for = match fault {
+            // It has had its own delay, and no restart of Prometheus would end it.
+            Fault::LockedOut(_) => limit,
+            _ => observed.state.silent_for + elapsed.min(self.interval * 2),
+        };
         observed.state.silent_for = silent_for.min(limit);
 
         if silent_for >= limit && now >= self.resend_at {

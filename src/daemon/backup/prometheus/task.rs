@@ -8,6 +8,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::active_alerts::ActiveAlerts;
+use super::denials;
 use super::direct::DirectWatch;
 use super::implied::is_implied;
 use super::lacking::Lacking;
@@ -169,6 +170,7 @@ impl PrometheusTask {
                 self.reader.observed.is_proven = self.judge_forwarding(&daemon).await;
                 delivery.set_proven(self.reader.observed.is_proven);
             }
+            self.judge_login(&daemon);
             self.outage.judge(&daemon, &mut self.reader.observed).await;
             self.confirm_timeouts(&daemon, has_read_rules).await;
             self.judge_pushes(&daemon, has_read_rules).await;
@@ -226,6 +228,23 @@ impl PrometheusTask {
         let queues = daemon.manager.queues().await;
         let rising = Rising::new(self.fallback_after, self.interval);
         proof.judge_forwarding(observed, &queues, rising, clock::now())
+    }
+
+    fn judge_login(&mut self, daemon: &Handle) {
+        let Reader { observed, proof, .. } = &mut self.reader;
+        denials::update(observed, proof, daemon.pushes.denied_at());
+        let (now, denials) = (clock::now(), observed.state.denials);
+        observed.denied_since = denials.and_then(|it| it.lockout(now, self.interval));
+
+        // `RuleEngineSilent` names the firing rules, so they must be current when it is raised or resent.
+        let is_stale = observed.rules_read_at < Some(now - scaled(RETRY_DELAY, self.interval));
+        let is_recent = denials.is_some_and(|it| it.is_recent(now, self.interval));
+        if is_recent
+            && observed.state.targets.has_only_own()
+            && (is_stale || observed.silent.is_none())
+        {
+            self.reader.expire_rules();
+        }
     }
 
     async fn judge_pushes(&mut self, daemon: &Handle, has_read_rules: bool) {

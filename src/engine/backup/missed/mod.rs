@@ -5,7 +5,7 @@
 //! Alertmanager's retries could deliver it until 03:16:30. If they do not, tocsin then raises
 //! `PagesMissed`.
 //!
-//! Without a backup, local routes get that alert, for the pages that they have not delivered either.
+//! Without a backup, local routes get that alert, for the pages that no local pager has got either.
 //!
 //! | Question | Module |
 //! |---|---|
@@ -13,10 +13,12 @@
 //! | Which of them share an alert, and when is it due? | `queue` |
 //! | What does the alert say? | `batch` |
 //! | When does it fire and resolve? | `review` |
-//! | What does the check report without a backup? | `unreported` |
+//! | Which misses fail the check? | `untold` |
+//! | What is remembered for that? | `closed` |
 
 pub(in crate::engine) mod batch;
+pub(in crate::engine) mod closed;
 pub(in crate::engine) mod queue;
 mod review;
 mod selection;
-mod unreported;
+pub(in crate::engine) mod untold;

@@ -20,8 +20,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::batch::Batch;
+use super::closed::Untold;
 use crate::engine::backup::outcome::open::FiringKey;
-use crate::model::{AlertId, IntegrationId, LabelSet, Timestamp};
+use crate::model::{AlertId, Timestamp};
 
 /// How long a delivered alert keeps firing. PagerDuty escalates only an open incident, after 30m.
 const OPEN_TIME: Duration = Duration::from_hours(1);
@@ -41,20 +42,11 @@ pub(crate) struct MissedPages {
     /// acknowledged. Each is queued if its final outcome shows a lost page.
     pub(in crate::engine) candidates: BTreeSet<FiringKey>,
     pub(in crate::engine) queues: Queues,
-    /// Whether the journal lacks a change of `queues`.
+    /// Whether the journal lacks a change of `queues` or of the closed misses in `untold`.
     #[serde(skip)]
     pub(super) is_unrecorded: bool,
-    /// Without a backup: each pager's last miss whose outcome is final. The check stores its own copy.
-    #[serde(skip)]
-    pub(in crate::engine) unreported: BTreeMap<IntegrationId, Unreported>,
-}
-
-/// An ended firing that a pager has missed, on a tocsin without a backup.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Unreported {
-    pub(crate) pager: IntegrationId,
-    pub(crate) labels: LabelSet,
-    pub(crate) ended_at: Timestamp,
+    #[serde(default, skip_serializing_if = "Untold::is_empty")]
+    pub(in crate::engine) untold: Untold,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,7 +72,7 @@ pub(crate) enum State {
 
 impl MissedPages {
     pub(in crate::engine) fn set_clock_back(&mut self, by: Duration) {
-        self.unreported.values_mut().for_each(|it| it.ended_at = it.ended_at - by);
+        self.untold.set_clock_back(by);
         for queue in self.queues.values_mut() {
             queue.next_at = queue.next_at - by;
             queue.open.iter_mut().for_each(|(at, _)| *at = *at - by);
@@ -111,6 +103,11 @@ impl Queue {
         let cutoff = oldest_at.max(whole_second(now - READ_TIME));
         self.next_at = cutoff + READ_TIME + DELIVERY_TIME + INTERVAL;
         self.take_until(cutoff)
+    }
+
+    /// Directly after [`Self::take_batch`]: whether it has taken a miss that became final at this time.
+    pub(super) fn has_taken(&self, final_at: Timestamp) -> bool {
+        self.waiting.keys().next().is_none_or(|next| final_at < *next)
     }
 
     pub(super) fn set_delivered(&mut self, id: AlertId, now: Timestamp) {

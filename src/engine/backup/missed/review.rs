@@ -43,10 +43,11 @@ impl Engine {
     /// Advances each receiver's queue. The timers must have fired up to `now`, as they have in a
     /// replay of its records.
     pub(in crate::engine::backup) fn review_missed(&mut self, now: Timestamp) {
-        if self.backup.missed.queues.is_empty() {
+        if self.backup.missed.queues.is_empty() && !self.backup.missed.is_unrecorded {
             return;
         }
 
+        self.forget_told();
         for (receiver, mut queue) in std::mem::take(&mut self.backup.missed.queues) {
             let before = (queue.state, queue.open.len());
             self.follow_alert(&mut queue, now);
@@ -70,11 +71,12 @@ impl Engine {
         }
     }
 
-    /// Journals the queues, if they have changed.
+    /// Journals the queues and the closed misses, if either has changed.
     pub(in crate::engine::backup) fn record_missed(&mut self, now: Timestamp) {
         if std::mem::take(&mut self.backup.missed.is_unrecorded) {
             let queues = DeliveryRecord::Missed(self.backup.missed.queues.clone());
-            self.unwritten_records.push(record::delivery(now, &queues));
+            let closed = DeliveryRecord::Untold(self.backup.missed.untold.closed.clone());
+            self.unwritten_records.extend([queues, closed].map(|it| record::delivery(now, &it)));
         }
     }
 
@@ -116,6 +118,7 @@ impl Engine {
         while let Some(batch) = queue.take_batch(now) {
             let labels = batch.labels(receiver);
             if !self.is_turned_on(&labels) {
+                self.note_batch(receiver, queue, None);
                 continue;
             }
 
@@ -129,6 +132,7 @@ impl Engine {
                 timeout: false,
             };
             if let Some(id) = self.store_own(alert) {
+                self.note_batch(receiver, queue, Some(id));
                 queue.state = State::Undelivered(id);
                 return;
             }

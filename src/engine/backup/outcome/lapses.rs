@@ -3,7 +3,7 @@
 //!
 //! A page that is merely late is no lapse, because Alertmanager may be waiting for
 //! `group_interval`. An alert is one if it needs the backup, if its page is certainly lost, or if
-//! its pager is failing, unless a local route has delivered it.
+//! its pager is failing, unless a local pager has it and there is no backup.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ impl Engine {
             if stored.origin != Origin::Backup
                 && self.delivery.grace.is_firing(stored, now)
                 && let Some(facts) = self.facts_of_lapse(stored.id, now)
-                && !self.has_reached_local_route(stored.id)
+                && (self.has_backup() || !self.has_reached_local_pager(stored.id))
             {
                 lapses.push((stored.state(Audience::Routes), facts));
             }

@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use super::open::{FactChanges, FiringKey, OpenFiring, OpenFirings, Span};
 use crate::engine::action::Action;
+use crate::engine::backup::missed::closed::Untold;
 use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::report::RecordedFacts;
@@ -39,6 +40,7 @@ impl Engine {
     pub(in crate::engine::backup) fn set_has_outcomes(&mut self, now: Timestamp, is_on: bool) {
         self.backup.outcomes = is_on.then(OpenFirings::default);
         self.backup.missed.candidates.clear();
+        self.backup.missed.untold = Untold::default();
 
         let firing =
             self.alerts.slots().filter(|(_, stored)| self.delivery.grace.is_firing(*stored, now));
@@ -87,6 +89,7 @@ impl Engine {
         let (span, mut facts) = match resumed {
             Some((old_key, old)) => {
                 self.backup.missed.candidates.remove(&old_key);
+                self.backup.missed.untold.ended.remove(&old_key);
                 open.muted_at.remove(&old_key);
                 open.summaries.remove(&old_key);
                 (Span { ended_at: None, ..old.span }, FiringFacts::clone(&old.facts))

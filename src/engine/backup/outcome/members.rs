@@ -12,6 +12,7 @@ use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::marker::AlertState;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::engine::Engine;
+use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::root::Root;
 use crate::model::{AlertId, Timestamp};
 
@@ -30,8 +31,12 @@ pub(in crate::engine) enum Receipt {
 impl Engine {
     /// The alert's groups in the first root. A local notification never excuses the backup.
     pub(super) fn members(&self, id: AlertId) -> Vec<Member<'_>> {
+        self.members_in(Root::First, id)
+    }
+
+    fn members_in(&self, root: Root, id: AlertId) -> Vec<Member<'_>> {
         let Some(stored) = self.alerts.get_by_id(id) else { return Vec::new() };
-        let slots = self.delivery.slots_in(Root::First, &stored.alert.labels).into_iter();
+        let slots = self.delivery.slots_in(root, &stored.alert.labels).into_iter();
         let groups = slots.filter_map(|slot| self.delivery.dispatcher.group(slot));
         groups.filter_map(|group| Some((group, group.member(id)?))).collect()
     }
@@ -56,9 +61,40 @@ impl Engine {
         self.members(id).iter().any(|(_, member)| member.has_paged_any())
     }
 
-    /// Returns false if there is a backup.
-    pub(in crate::engine::backup) fn has_reached_local_route(&self, id: AlertId) -> bool {
-        self.has_only_local_routes() && self.has_reached_backup(id)
+    /// The alert's groups in the local routes, each once for every pager of its receiver.
+    fn at_local_pagers(&self, id: AlertId) -> Vec<(Member<'_>, IntegrationSet)> {
+        let plan = self.delivery.plan.as_ref().filter(|plan| plan.has_local_routes());
+        let Some(plan) = plan else { return Vec::new() };
+        let root = if plan.has_second_root() { Root::Second } else { Root::First };
+
+        let mut found = Vec::new();
+        for member @ (group, _) in self.members_in(root, id) {
+            for (bit, (to, _)) in (0..).zip(&group.receiver.integrations) {
+                if plan.pagers.contains(&to.receiver, &to.kind) {
+                    found.push((member, IntegrationSet::single(bit)));
+                }
+            }
+        }
+        found
+    }
+
+    /// Returns true if a local integration that `--delivery.pagers` names has the page of the alert's
+    /// current firing.
+    pub(in crate::engine::backup) fn has_reached_local_pager(&self, id: AlertId) -> bool {
+        self.at_local_pagers(id).iter().any(|((_, member), pager)| member.has_paged(*pager))
+    }
+
+    /// Returns true if a local pager is about to get a firing that `began_at` this time.
+    pub(in crate::engine::backup) fn awaits_local_pager(
+        &self,
+        now: Timestamp,
+        id: AlertId,
+        began_at: Timestamp,
+    ) -> bool {
+        self.at_local_pagers(id).iter().any(|(member @ (group, _), _)| {
+            let flushed_by = began_at + group.options.group_wait + group.options.group_interval;
+            now < flushed_by && !has_error(group) && !self.is_left_out(*member, now)
+        })
     }
 
     pub(in crate::engine::backup) fn is_acknowledged(&self, now: Timestamp, id: AlertId) -> bool {

@@ -200,6 +200,12 @@ impl Paging {
         self.matches_nothing
     }
 
+    /// Returns true if `--delivery.pagers` is set, and no route leads to one of them.
+    #[must_use]
+    pub fn lacks_pager_route(&self) -> bool {
+        self.lacks_pager_route
+    }
+
     fn integrations(&self) -> impl Iterator<Item = &IntegrationId> {
         let receivers = self.plans().flat_map(|plan| {
             plan.definition().receivers.iter().filter_map(|receiver| plan.receiver(&receiver.name))

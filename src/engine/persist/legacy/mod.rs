@@ -40,5 +40,6 @@ pub(super) fn correct(engine: &mut Engine, version: u8) {
     }
     if version <= v13::VERSION {
         v13::forget_untracked_firings(engine);
+        v13::forget_ended_misses(engine);
     }
 }

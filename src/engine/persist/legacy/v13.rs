@@ -40,3 +40,9 @@ pub(super) fn forget_untracked_firings(engine: &mut Engine) {
             .retain(|slot, _| !has_backup && !engine.alerts.at(*slot).is_some_and(is_direct));
     }
 }
+
+/// A page that was missed before the upgrade must not stop the heartbeat after it. The check keeps
+/// those that it had recorded itself.
+pub(super) fn forget_ended_misses(engine: &mut Engine) {
+    engine.backup.missed.untold.ended.clear();
+}

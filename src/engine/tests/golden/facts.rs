@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::values::{self, at};
 use crate::engine::backup::missed::batch::{Batch, Miss};
+use crate::engine::backup::missed::closed::Untold;
 use crate::engine::backup::missed::queue::Queue;
 use crate::engine::backup::outcome::open::{FactChanges, FiringKey, Span, StoredFirings};
 use crate::engine::persist::codec::Writer;
@@ -55,6 +56,13 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         sample("StoredFirings", stored),
         sample("PagerFacts", PagerFacts { has_log: true, ..facts().pagers.remove(0) }),
         sample("MissedQueue", full_queue()),
+        sample(
+            "Untold",
+            Untold {
+                ended: [FiringKey::new(AlertId(7), at(1))].into(),
+                closed: super::records::closed_misses(),
+            },
+        ),
         sample("FiringPhase", variants!(FiringPhase: Firing, Ended, Read)),
         sample(
             "PageRoute",

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::values::{self, Named, alert, at, cluster, destination, secs, silence};
 use crate::engine::DeliveryInput;
 use crate::engine::backup::missed::batch::Batch;
+use crate::engine::backup::missed::closed::{ClosedMiss, Notice};
 use crate::engine::backup::missed::queue::{Queues, State};
 use crate::engine::backup::need::awaited::{EventPage, EventStep};
 use crate::engine::backup::need::overdue::{NewOverdue, OverdueChanges};
@@ -18,8 +19,8 @@ use crate::engine::store::claim::{Claim, Failure};
 use crate::engine::store::ends::{Grace, Reach};
 use crate::model::lz4::Compressor;
 use crate::model::{
-    Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, RemovedOutcome,
-    Run, Timestamp,
+    Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, IntegrationId,
+    RemovedOutcome, Run, Timestamp,
 };
 
 pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
@@ -209,6 +210,7 @@ fn delivery_records() -> Vec<(String, DeliveryRecord)> {
             Waits(12, at(13)),
             Awaited(event_steps()),
     Missed(missed_queues()),
+    Untold(closed_misses()),
         );
     // An input is stored under the name `Event`.
     let mut all: Vec<_> = variants
@@ -264,6 +266,19 @@ pub(super) fn missed_queues() -> Queues {
         queue.state = state;
     }
     queues
+}
+
+pub(super) fn closed_misses() -> Vec<ClosedMiss> {
+    let notices = variants!(Notice: Queued(at(3)), Raised(AlertId(7)));
+    let pager = IntegrationId { receiver: "team".into(), kind: "webhook".into(), index: 1 };
+    let miss = |pager| ClosedMiss {
+        pager,
+        labels: [("alertname", "Disk")].into_iter().collect(),
+        starts_at: at(1),
+        ended_at: at(2),
+        notices: notices.iter().map(|(name, notice)| ((*name).into(), *notice)).collect(),
+    };
+    vec![miss(Some(pager)), miss(None)]
 }
 
 fn event_steps() -> Vec<(AlertId, EventStep)> {

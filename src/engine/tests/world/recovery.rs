@@ -16,8 +16,6 @@ pub(super) fn assert_recoverable(sim: &Sim) {
     for (source, mut copy) in [("journal", sim.recovered()), ("snapshot", restored)] {
         copy.poll(sim.now);
         adopt_backup_states(&mut copy, engine);
-        // The check stores these itself.
-        copy.backup.missed.unreported.clone_from(&engine.backup.missed.unreported);
 
         // The bytes cover all of these, but their difference is hard to read.
         assert_eq!(copy.delivery.needs, engine.delivery.needs, "from the {source}");

@@ -16,12 +16,12 @@ use super::types::{AlertEvidence, Alertmanagers, Configurations, Missing};
 use crate::engine::DecisionReason;
 use crate::engine::{Plan, Root};
 use crate::history::{
-    AlertContent, AlertHistory, ConfigHistory, Gap, History, HistoryError, NotificationRecord,
-    RecordedFiring, Scope,
+    AlertContent, AlertHistory, ConfigHistory, Dropped, Gap, History, HistoryError,
+    NotificationRecord, RecordedFiring, Scope,
 };
 use crate::model::{
-    Alert, ConfirmationState, FiringFacts, LabelSet, Matchers, PagesMissed, Silence, Timestamp,
-    UpstreamMute, hash_labels, truncate_for_display,
+    Alert, ConfirmationState, FiringFacts, LATE_AFTER, LabelSet, Matchers, PagesMissed, Silence,
+    Timestamp, UpstreamMute, hash_labels, truncate_for_display,
 };
 
 /// Clients may round `startsAt` down to whole seconds.
@@ -80,6 +80,7 @@ pub(crate) fn gather(
     near_misses::add(&mut evidence.near_misses, silences.map(|(one, _)| one), &labels, period);
     let overdue = sources.overdue_jobs.iter().find(|(_, matchers)| matchers.matches(&labels));
     evidence.overdue_job = overdue.filter(|_| question.at.is_none()).map(|(name, _)| name.clone());
+    evidence.unauthorized = unauthorized_push(sources, &evidence)?;
     evidence.backup_trigger = backup_trigger(sources, &evidence)?;
     evidence.alertmanagers.inhibitors = past_inhibitors(sources, &evidence)?;
     if evidence.facts.is_none() {
@@ -248,6 +249,20 @@ fn read<T: Default>(
     sources.history.as_ref().map_or_else(|| Ok(T::default()), query)
 }
 
+/// Finds a rejected login that can explain why the firing arrived late, or only as its resolve.
+fn unauthorized_push(
+    sources: &Sources,
+    evidence: &AlertEvidence,
+) -> Result<Option<Dropped>, HistoryError> {
+    let is_late = |it: &&RecordedFiring| {
+        evidence.is_first_seen_resolved() || it.accepted_at.since(it.starts_at) > LATE_AFTER
+    };
+    let Some(firing) = evidence.firing().filter(is_late) else { return Ok(None) };
+    // The history has only one 401 in ten seconds.
+    let since = firing.starts_at - Duration::from_secs(10);
+    read(sources, |history| history.unauthorized_push(since, firing.accepted_at))
+}
+
 /// Returns `None` if the alert had not arrived at the time in question.
 fn of_alert(
     sources: &Sources,
@@ -322,6 +337,7 @@ fn of_alert(
         local: None,
         others: Vec::new(),
         dropped: Vec::new(),
+        unauthorized: None,
         unmatched: None,
     }))
 }

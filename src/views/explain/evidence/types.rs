@@ -68,6 +68,8 @@ pub(crate) struct AlertEvidence {
     pub(crate) other_evidence: Vec<Self>,
     /// The last matching alerts that were dropped or rejected, newest first.
     pub(crate) dropped: Vec<Dropped>,
+    /// A push that got a 401 between the firing's start and its arrival.
+    pub(crate) unauthorized: Option<Dropped>,
     /// `None` unless the question is verbose.
     pub(crate) unmatched: Option<Vec<Unmatched>>,
 }

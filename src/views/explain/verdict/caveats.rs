@@ -28,7 +28,8 @@ pub(super) fn caveats<'a>(evidence: &'a AlertEvidence, cause: &Cause<'a>) -> Vec
 
     let mut caveats = lifetime(evidence, cause);
     caveats.extend(of_cause(evidence, cause));
-    caveats.extend(first_seen_resolved(evidence, cause));
+    let unauthorized = evidence.unauthorized.as_ref().map(Caveat::Unauthorized);
+    caveats.extend(unauthorized.or_else(|| first_seen_resolved(evidence, cause)));
     if !matches!(cause, Cause::NotEscalated(_)) {
         caveats.extend(held_escalations(evidence));
     }

@@ -2,9 +2,9 @@
 
 use super::types::{Cause, Doubt, Verdict};
 use super::{cause, failures};
-use crate::history::{Page, Sender};
+use crate::history::{Page, Sender, is_pager};
 use crate::model::{AtReceivers, FiringFacts, FiringRecord, Forwarding};
-use crate::views::explain::evidence::{AlertEvidence, Mode, distinct};
+use crate::views::explain::evidence::{AlertEvidence, Mode};
 
 /// The record of the explained firing, with the `facts` that the question is about.
 pub(crate) fn latest<'a>(
@@ -67,7 +67,7 @@ fn record<'a>(
     let own = pages.iter().filter(|page| {
         page.sender != Sender::Alertmanager && (!has_backup || facts.is_none() || is_local(page))
     });
-    let names = distinct(own.map(|page| page.receiver.clone()));
+    let own = notified(evidence, own.map(|page| (&*page.receiver, &*page.integration)));
 
     let at_pagers = pages.iter().filter(|page| {
         page.sender == Sender::Alertmanager && page.part().is_to(&evidence.following.pagers)
@@ -78,8 +78,17 @@ fn record<'a>(
         facts,
         paged_after: first.map(|(at, firing)| at.since(firing.accepted_at)),
         has_backup,
-        own: if names.is_empty() { AtReceivers::Absent } else { AtReceivers::Notified(names) },
+        own,
     }
+}
+
+/// `targets` has the receiver and the integration of each of tocsin's own notifications.
+fn notified<'a>(
+    evidence: &AlertEvidence,
+    targets: impl IntoIterator<Item = (&'a str, &'a str)>,
+) -> AtReceivers {
+    let pagers = &evidence.following.pagers;
+    AtReceivers::of(targets.into_iter().map(|(to, by)| (to, is_pager(pagers, to, by))))
 }
 
 fn at_local_routes(evidence: &AlertEvidence, verdict: &Verdict<'_>) -> AtReceivers {
@@ -90,11 +99,9 @@ fn at_local_routes(evidence: &AlertEvidence, verdict: &Verdict<'_>) -> AtReceive
     let wait = notifying.map(|route| route.options.group_wait).min();
 
     match cause::own(evidence, &failures::failures(evidence)) {
-        Cause::Delivered(delivery) => {
-            AtReceivers::Notified(distinct(delivery.targets.iter().map(|it| it.0.to_owned())))
-        }
+        Cause::Delivered(delivery) => notified(evidence, delivery.targets),
         Cause::DeliveredBeforeHistory(resolve) => {
-            AtReceivers::Notified(vec![resolve.receiver.clone()])
+            notified(evidence, [(&*resolve.receiver, &*resolve.integration)])
         }
         _ if verdict.doubt.as_ref().is_some_and(is_in_doubt) => AtReceivers::Unknown,
         Cause::Sending(_) | Cause::Waiting { .. } | Cause::NotYet => AtReceivers::Pending,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::engine::{DecisionReason, Disagreement, RouteOptions};
-use crate::history::{ForwardRecord, Gap, NotificationRecord, Outage, Rule};
+use crate::history::{Dropped, ForwardRecord, Gap, NotificationRecord, Outage, Rule};
 use crate::model::{
     Confirmation, ConfirmationState, Escalation, Forwarding, Matcher, Progress, Silence, Timestamp,
     UpstreamMute,
@@ -288,6 +288,8 @@ pub(crate) enum Caveat<'a> {
     ReceivedLate(Duration),
     /// The alert had ended this long before it first arrived.
     FirstSeenResolved(Duration),
+    /// This push got a 401 while the alert had not arrived yet.
+    Unauthorized(&'a Dropped),
     Disagreement(&'a Disagreement),
     /// These Alertmanagers have restarted or returned, and the alert's resolve waits for their firing alerts.
     ResolveHeldFor(Vec<&'a str>),

@@ -1,5 +1,6 @@
 //! The sentences that follow a verdict's cause.
 
+use super::absence::dropped_sentence;
 use super::period::outage;
 use super::reasons::{phrase, withheld};
 use super::sentences::{Sentences, failure, muted_now, name, not_accepted};
@@ -84,6 +85,9 @@ impl Sentences<'_> {
                     seconds(*late),
                     if sender.is_empty() { "its sender" } else { sender }
                 )
+            }
+            Caveat::Unauthorized(push) => {
+                format!("Before the alert arrived, {}", dropped_sentence(push, self.zone))
             }
             Caveat::Disagreement(found) => format!(
                 "Two senders disagree: {} resolves the alert, and {} keeps it firing.",

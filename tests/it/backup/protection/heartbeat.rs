@@ -64,7 +64,7 @@ async fn standalone(sink: &Sink, flag: String) -> Tocsin {
 async fn the_heartbeat_follows_the_verdict() {
     let (sink, switch) = (Sink::start().await, Switch::start().await);
     let tocsin = standalone(&sink, format!("--heartbeat.url={}", switch.url("a"))).await;
-    wait_for_check(&tocsin, 1, &["? Heartbeat      runs while tocsin is protected; none sent yet"])
+    wait_for_check(&tocsin, 1, &["? Heartbeat      runs while the check passes; none sent yet"])
         .await;
     assert_eq!(switch.beats(), 0);
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
@@ -204,7 +204,7 @@ async fn forwarding_does_not_hide_a_forgotten_backup() {
     assert!(!printed.contains("Forwarding works"), "{printed}");
 
     let printed = tocsin.printed(&["check", "--forwarding"]).await;
-    assert!(printed.contains("runs while tocsin is protected; none sent yet"), "{printed}");
+    assert!(printed.contains("runs while the check passes; none sent yet"), "{printed}");
     assert_eq!(switch.beats(), 0);
 }
 
@@ -247,7 +247,7 @@ async fn forwarding_does_not_hide_a_failing_receiver() {
 
     pager.set_reply(Reply::Status(401));
     tocsin.command(&["check", "--drill"]).await;
-    let lines = ["✓ Alertmanagers", "✗ Receivers", "paused until tocsin is protected"];
+    let lines = ["✓ Alertmanagers", "✗ Receivers", "paused until the check passes"];
     wait_for_check(&tocsin, 1, &lines).await;
 }
 

@@ -4,6 +4,7 @@ mod changes;
 mod chores;
 mod drill;
 pub(crate) mod heartbeat;
+mod logins;
 mod mistakes;
 mod modes;
 mod pushes;

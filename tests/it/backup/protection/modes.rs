@@ -21,11 +21,13 @@ async fn a_standalone_tocsin_needs_a_push_from_a_rule_engine() {
     assert!(tocsin.command(&["alert", "add", "Manual"]).await.status.success());
     wait_for_check(&tocsin, 1, &["? Senders        no sender has ever pushed"]).await;
     assert_eq!(tocsin.push(&firing(0..1)).await, Ok(200));
-    wait_for_check(&tocsin, 0, &["✓ Receivers      pager (webhook) has not failed"]).await;
+    let lines = ["The receivers work\n", "✓ Receivers      pager (webhook) has not failed"];
+    wait_for_check(&tocsin, 0, &lines).await;
     tocsin.stop().await;
     tocsin.start().await;
     let verdict: Value =
         serde_json::from_str(&tocsin.printed(&["check", "--json"]).await).expect("JSON");
+    assert_eq!(verdict["protected"], false);
     let links = verdict["links"].as_array().expect("links").iter();
     let links: Value = links.map(|link| json!([link["id"], link["status"]])).collect();
     assert_eq!(links, json!([["ruleEngine", "ok"], ["receivers", "ok"], ["storage", "ok"]]));

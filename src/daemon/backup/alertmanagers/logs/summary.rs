@@ -8,8 +8,8 @@ use crate::confirm::{
     PagerHealth, UnknownReason,
 };
 use crate::daemon::telemetry::queues::{ConfirmationView, LogView};
-use crate::engine::Paging;
-use crate::model::{IntegrationId, Timestamp, Unreceived, printable_line};
+use crate::engine::{Paging, SilenceTable};
+use crate::model::{IntegrationId, LabelSet, Timestamp, Unreceived, printable_line};
 
 const NO_PAGER: &str = "--delivery.pagers matches no integration of the Alertmanagers, so tocsin \
     cannot tell which alerts page. `tocsin check` lists their integrations";
@@ -40,6 +40,8 @@ pub(crate) struct Summary {
     /// When each integration last delivered a firing alert.
     pub(crate) last_pages: BTreeMap<IntegrationId, Timestamp>,
     pub(crate) health: PagerHealth,
+    /// See [`Confirmer::silences`].
+    pub(crate) silences: Vec<([u8; 16], Arc<SilenceTable>)>,
 }
 
 impl Summary {
@@ -71,6 +73,7 @@ impl Summary {
             has_failed_reload: false,
             last_pages: confirmer.last_pages(),
             health: confirmer.health(),
+            silences: confirmer.silences(),
         }
     }
 
@@ -95,6 +98,15 @@ impl Summary {
 
     pub(crate) fn is_failing(&self, pager: &IntegrationId) -> bool {
         self.health.failing.iter().any(|failing| failing.pager == *pager)
+    }
+
+    /// Returns true if the alert is silenced at each entry on which its page depends.
+    pub(crate) fn is_silenced(&self, labels: &LabelSet, now: Timestamp) -> bool {
+        let silenced = self.paging.responsible(labels).into_iter().map(|(entry, received)| {
+            let mut tables = self.silences.iter().filter(|(set, _)| *set == entry.rules.set);
+            tables.any(|(_, table)| !table.periods(&received, now..now).is_empty())
+        });
+        silenced.min().unwrap_or_default()
     }
 
     fn is_routed(&self, pager: &IntegrationId) -> bool {

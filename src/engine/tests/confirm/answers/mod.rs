@@ -1,5 +1,6 @@
 //! What the views answer about each firing, from a real history.
 
+mod check;
 mod checker;
 mod firing;
 mod limits;

@@ -256,8 +256,11 @@ fn a_late_page_that_the_pager_rejects_is_missed_unless_its_own_entry_silences_it
 
     fire_during_outage(&mut world, 2 * MINUTE);
     assert_eq!(after_return(&mut world), NOTHING);
-    let missed = world.sidecar.engine.unreported_misses();
-    assert_eq!(Vec::from_iter(missed.iter().map(|it| &*it.pager.receiver)), ["second"]);
+    let missed = world.sidecar.engine.untold_misses(world.now());
+    assert_eq!(
+        Vec::from_iter(missed.iter().flat_map(|it| &it.pager).map(|it| &*it.receiver)),
+        ["second"]
+    );
     assert!(world.sidecar.engine.outcome_counts().contains(&(PageOutcome::Missed, 1)));
 }
 

@@ -14,11 +14,13 @@
 //! | Does an option only add? | `options` |
 //! | Do local routes and a backup disturb each other? | `two_roots` |
 //! | Do the views tell the truth? | `views` |
+//! | Does each missed page wake someone, or fail the check? | `check` |
 //!
 //! Times are seconds since the start of a run.
 
 mod cases;
 mod cast;
+mod check;
 pub(super) mod checker;
 mod exemptions;
 mod options;
