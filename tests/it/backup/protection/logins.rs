@@ -95,8 +95,13 @@ async fn a_prometheus_that_is_locked_out_of_its_only_path_raises_rule_engine_sil
             "basic_auth": { "username": "sender", "password": "old" },
         }] },
     });
-    let prometheus =
-        Prometheus::start_with("3.", &config.to_string(), &rules(false), &[RESEND_DELAY]).await;
+    let prometheus = Prometheus::start_with(
+        "3.",
+        &config.to_string(),
+        &rules(false),
+        &[RESEND_DELAY.to_owned()],
+    )
+    .await;
     let builder = forwarder(&alertmanager).flag(format!("--web.listen-address={address}"));
     let url = format!("--prometheus.url=http://{}", prometheus.api().address());
     let tocsin = builder.flag(url).start().await;

@@ -11,7 +11,7 @@ use super::cases::CASES;
 use super::run::{Message, Played, watch};
 use super::script::{Role, Script, Source};
 use super::setup::{Own, Setup};
-use super::{CI_CASES, for_each_case, sample, selected};
+use super::{for_each_case, sample, selected};
 use crate::check::SimulatedCheck;
 use crate::engine::tests::sim::{Answer, START};
 use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Views, World};
@@ -115,20 +115,30 @@ impl<'a> Watcher<'a> {
 
 impl Missed<'_> {
     /// Why the check may pass, or `None`.
-    fn excuse(&self, setup: &Setup, local: Local, played: &Played) -> Option<&'static str> {
+    fn excuse(&self, script: &Script, local: Local, played: &Played) -> Option<&'static str> {
         let Self { source, began_at, asked_at, .. } = *self;
-        let has_page = |messages: &[Message]| {
-            let mut during = messages.iter().filter(|it| (began_at..=asked_at).contains(&it.at));
-            during.any(|it| it.alerts.get(&source.name) == Some(&true))
+        let setup = &script.setup;
+        // A firing that follows another between two flushes shares its incident.
+        let has_page = |messages: &[Message], until: u64| {
+            let states =
+                messages.iter().filter_map(|it| Some((it.at, *it.alerts.get(&source.name)?)));
+            let was_open = states.clone().rfind(|(at, _)| *at < began_at).is_some_and(|it| it.1);
+            was_open || states.clone().any(|(at, fires)| fires && (began_at..=until).contains(&at))
         };
         let is_silenced = matches!(source.role, Role::Silenced { until } if began_at < until);
-        let is_inhibited = source.role == Role::Target && setup.own != Own::NoOne;
+        let inhibitors = script.sources.iter().filter(|it| it.role == Role::Inhibitor);
+        let is_inhibited = source.role == Role::Target
+            && inhibitors.flat_map(|it| &it.firings).any(|it| it.start <= asked_at);
         let has_own_pager = local == Local::Pager || setup.own == Own::Both;
 
         if self.is_muted || is_silenced || is_inhibited {
             return Some("muted");
         }
-        if has_page(&played.backup) || (local == Local::Pager && has_page(&played.local)) {
+        // Until its flush at a local pager, `explain` calls the firing Waiting.
+        let flushed_by = asked_at.max(began_at + setup.group_wait + setup.group_interval);
+        if has_page(&played.backup, asked_at)
+            || (local == Local::Pager && has_page(&played.local, flushed_by))
+        {
             return Some("taken over");
         }
 
@@ -164,7 +174,7 @@ fn play(script: &Script, local: Local) -> (Vec<&'static str>, Vec<String>) {
     for one in missed {
         let fails = !one.failures.is_empty()
             && (one.failures.contains(&one.source.alertname) || one.failures.ends_with(" more"));
-        match fails.then_some("fails").or_else(|| one.excuse(&script.setup, local, &played)) {
+        match fails.then_some("fails").or_else(|| one.excuse(script, local, &played)) {
             Some(result) => results.push(result),
             None if violations.is_empty() => violations.push(format!("unreported: {one:?}")),
             None => {}
@@ -208,7 +218,7 @@ fn assert_reported(numbers: impl Iterator<Item = u64>) -> BTreeMap<&'static str,
 
 #[test]
 fn each_missed_page_wakes_someone_or_fails_the_check() {
-    let counts = assert_reported(sample(seeds::count(CI_CASES)));
+    let counts = assert_reported(sample(seeds::count(12)));
     assert!(seeds::is_sample() || counts.contains_key("fails"), "{counts:?}");
 }
 
