@@ -76,7 +76,7 @@ async fn only_a_sender_that_has_logged_in_before_fails_the_check_with_its_401s()
     assert!(
         text.lines().filter(|it| it.contains("is locked out")).all(|it| it.contains("vmalert"))
     );
-    assert!(text.contains("paused until"), "{text}");
+    wait_for(&tocsin, &["check"], Some(1), "paused until").await;
 
     assert_eq!(push(&tocsin, "vmalert/2", "new").await, 200);
     wait_for(&tocsin, &["check"], Some(0), "Forwarding works").await;
