@@ -20,7 +20,7 @@ const SILENT_AFTER: Duration = Duration::from_secs(12);
 /// It must page, and never fires.
 const IDLE: &str = "{alert: Idle, expr: 'vector(1) > 2', labels: {severity: critical}}";
 /// It always fires, and pages no one.
-const NOISY: &str = "{alert: Noisy, expr: vector(1), labels: {severity: warning}}";
+const NOISY: &str = "{alert: Noisy, expr: vector(1), labels: {severity: info}}";
 const DISK_FULL: &str = "{alert: DiskFull, expr: vector(1), labels: {severity: critical}}";
 
 fn rules(rules: &[&str]) -> String {

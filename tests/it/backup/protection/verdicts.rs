@@ -162,7 +162,9 @@ async fn a_rejected_page_fails_the_check_and_stops_the_heartbeat_until_the_backu
     wait_for_finding(&site.tocsin, "logs are readable").await;
     switch.assert_stopped(HEARTBEAT_PERIOD).await;
 
+    // No one has been told of the miss, so the pager must deliver too.
     site.sink.set_reply(Reply::Ok);
+    site.prometheus.set_rules(&rules(&[("Repaired", "critical", true)])).await;
     prove(&site.tocsin).await;
     switch.wait_for_beat().await;
     site.tocsin.kill().await;
