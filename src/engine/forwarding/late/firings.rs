@@ -10,8 +10,7 @@
 use std::time::Duration;
 
 use super::ended::EndedFiring;
-use super::ends::EarlierResolve;
-use super::ends::End;
+use super::ends::{EarlierResolve, End};
 use super::inhibitions::Inhibitions;
 use super::state::{Exposure, Hold, LateStep, Unseen};
 use crate::engine::forwarding::ledger::Ledger;

@@ -55,6 +55,15 @@ pub(super) const MAX_CLOCK_LAG: Duration = Duration::from_mins(1);
 /// Alertmanager's default `--data.maintenance-interval`, which its status does not show.
 const SAVE_INTERVAL: Duration = Duration::from_mins(15);
 
+struct OwedEnd<'a> {
+    slot: AlertSlot,
+    stored: &'a StoredAlert,
+    /// An inhibitor that has ended mutes the alert until then.
+    muted_until: Option<Timestamp>,
+    /// See [`may_linger`].
+    may_linger: bool,
+}
+
 impl Flush {
     /// An end is first found at the process, whose groups are all flushed `by` that time.
     fn new(now: Timestamp, by: Timestamp, stored: &StoredAlert, ends_forwarded: bool) -> Self {
@@ -80,20 +89,8 @@ impl Ledger {
         (alerts, timeouts): (&Alerts, &Timeouts),
     ) -> Vec<LateStep> {
         let (state, routing) = (&self.destinations[index], self.routing(to.destination.set));
-        let ended =
-            alerts.slots().filter(|(slot, stored)| self.is_owed_end(now, state, *slot, stored));
-        let ended = Vec::from_iter(ended);
-        let stale = state.stale_inhibitors(now, routing, &ended);
         let running_at = if state.works() { to.running_at.min(now) } else { Timestamp::ZERO };
-        let ended = Vec::from_iter(ended.into_iter().map(|(slot, stored)| {
-            let end = state.ends.get(&slot);
-            let may_linger = end.is_none() && to.may_list && may_linger(routing, stored);
-            let mutes = [Some(muting), (stored.phase == Change::Firing).then_some(&stale)];
-            let mutes =
-                mutes.into_iter().filter(|_| !end.is_some_and(|it| it.is_flushed_by(running_at)));
-            let mutes = mutes.filter_map(|it| it?.until(routing, &stored.alert.labels));
-            (slot, stored, mutes.max(), may_linger)
-        }));
+        let ended = self.owed_ends(now, (state, running_at), to, muting, alerts);
         let flushed_by = state.flushed_by(now, routing.longest_hold());
         let is_repeat_due = !to.is_away && now >= state.repeated_at + REPEAT_INTERVAL;
 
@@ -101,7 +98,7 @@ impl Ledger {
         if is_repeat_due {
             state.repeated_at = now;
         }
-        for (slot, stored, muted_until, may_linger) in ended {
+        for OwedEnd { slot, stored, muted_until, may_linger } in ended {
             let (progress, is_by_sender) = (state.progress(slot), self.ended.is_by_sender(stored));
             if matches!(state.ends.get(&slot), Some(End::Flushing(it)) if it.by <= running_at) {
                 state.flushed_ends.insert(slot);
@@ -147,6 +144,32 @@ impl Ledger {
 
         let at = || to.destination.clone();
         vec![LateStep::Lost(at(), lost), LateStep::Closed(at(), closed)]
+    }
+
+    /// The ends that an Alertmanager is owed. It was still `running_at` that time.
+    fn owed_ends<'a>(
+        &self,
+        now: Timestamp,
+        (state, running_at): (&DestinationState, Timestamp),
+        to: &Contact,
+        muting: &Muting,
+        alerts: &'a Alerts,
+    ) -> Vec<OwedEnd<'a>> {
+        let routing = self.routing(to.destination.set);
+        let ended =
+            alerts.slots().filter(|(slot, stored)| self.is_owed_end(now, state, *slot, stored));
+        let ended = Vec::from_iter(ended);
+        let stale = state.stale_inhibitors(now, routing, &ended);
+
+        Vec::from_iter(ended.into_iter().map(|(slot, stored)| {
+            let end = state.ends.get(&slot);
+            let may_linger = end.is_none() && to.may_list && may_linger(routing, stored);
+            let mutes = [Some(muting), (stored.phase == Change::Firing).then_some(&stale)];
+            let mutes =
+                mutes.into_iter().filter(|_| !end.is_some_and(|it| it.is_flushed_by(running_at)));
+            let muted_until = mutes.filter_map(|it| it?.until(routing, &stored.alert.labels)).max();
+            OwedEnd { slot, stored, muted_until, may_linger }
+        }))
     }
 
     /// Returns true if the incident may be open, and nothing but its end is left to deliver.
