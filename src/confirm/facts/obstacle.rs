@@ -13,7 +13,7 @@
 //! | none, `Outage` | It is overdue | `Deadline` |
 //! | any | A request of its type fails while it is unmuted, or it ends at a failing pager | `FailedRequests` |
 //! | none | A request failed while tocsin was down, or was hanging when it ended | `FailedRequests` |
-//! | `Outage` | A request of its type fails while it is delivered late | `FailedRequests` |
+//! | none, `Outage` | A request of its type fails while it is delivered late | `FailedRequests` |
 //! | any | It is muted within `group_wait` | none |
 //! | `FailedRequests`, `Outage` | The log places it between two flushes | none |
 //!
@@ -88,9 +88,10 @@ pub(super) fn corrected_at_end(
 /// The obstacle of a firing that has been read since its end. Only a request that was hanging, or
 /// that of a late page, can add one.
 pub(super) fn after_end(read: &PagerRead<'_>) -> Option<Obstacle> {
+    let is_late = read.may_be_late && !matches!(read.old.stage, PageStage::Muted(_));
     match read.old.obstacle {
         None if was_hanging(read) => Some(Obstacle::FailedRequests),
-        Some(Obstacle::Outage) if read.may_be_late && has_failed_since(read, read.now) => {
+        None | Some(Obstacle::Outage) if is_late && has_failed_since(read, read.now) => {
             Some(Obstacle::FailedRequests)
         }
         old => old,
