@@ -361,10 +361,10 @@ impl Confirmer {
     }
 
     /// From when rounds should be more frequent: an alert is past `group_wait` and waits at a
-    /// pager, or Alertmanager may be retrying its page.
+    /// pager, or Alertmanager may be retrying its page or sending it late.
     #[must_use]
     pub fn urgent_from(&self) -> Option<Timestamp> {
-        if self.facts.awaits_retry {
+        if self.facts.awaits_last_page {
             return Some(self.clock.began_at);
         }
         self.entries.values().filter_map(|entry| entry.due_at).min()

@@ -57,8 +57,8 @@ pub(super) struct FactReader {
     was_reloaded: bool,
     /// When the previous round began.
     read_at: Timestamp,
-    /// Whether the previous round found a firing whose outcome a retry can still change.
-    pub(super) awaits_retry: bool,
+    /// Whether the previous round found a firing whose outcome a retry or a late page can still change.
+    pub(super) awaits_last_page: bool,
 }
 
 impl FactReader {
@@ -84,7 +84,7 @@ impl FactReader {
             streaks,
             may_have_moved,
             names: None,
-            awaits_retry: false,
+            awaits_last_page: false,
         };
 
         // Firings with equal facts share one change, which keeps the record of a storm small.
@@ -114,7 +114,7 @@ impl FactReader {
             }
         }
 
-        self.awaits_retry = round.awaits_retry;
+        self.awaits_last_page = round.awaits_last_page;
         let changes = FactChanges { changed: changed.into_iter().collect(), closed };
         if changes == FactChanges::default() { None } else { Some(changes) }
     }
@@ -148,7 +148,7 @@ struct FactRound<'a> {
     may_have_moved: bool,
     /// Alert names by fingerprint. Built only if an alert is inhibited.
     names: Option<HashMap<String, SmolStr>>,
-    awaits_retry: bool,
+    awaits_last_page: bool,
 }
 
 impl FactRound<'_> {
@@ -181,7 +181,7 @@ impl FactRound<'_> {
             }
             let new = update::updated(&read, earlier);
             is_read &= !update::needs_another_read(&read, &new);
-            self.awaits_retry |= requests::awaits_retry(&read, &new);
+            self.awaits_last_page |= requests::awaits_last_page(&read, &new);
             *page = new;
             if let Some(mute) = self.unseen_mute(labeled, page) {
                 page.stage = PageStage::Muted(mute);

@@ -53,6 +53,19 @@ pub(super) fn with_gaps(
     }
 }
 
+/// The `recorded` evidence of a firing that has been read since its end. If its late resolve is in the
+/// log, that entry may have replaced the page's.
+pub(super) fn after_end(read: &PagerRead<'_>, recorded: PageEvidence) -> PageEvidence {
+    let stored = read.firing.facts.page_to(&read.old.pager);
+    let was_late = stored.is_some_and(|page| page.stage == PageStage::Late);
+    let resolved_at = read.own_delivery().and_then(ExpectedDelivery::resolved_at);
+    if was_late && resolved_at > Some(read.until()) && may_be_replaced(read) {
+        recorded.after_gap(LostEvidence::NotWatched)
+    } else {
+        recorded
+    }
+}
+
 /// A time in which tocsin could not watch the firing at all. The most specific cause comes first.
 fn interruption(read: &PagerRead<'_>) -> Option<LostEvidence> {
     if read.firing.facts.backup == AtBackup::LockedOut {

@@ -49,10 +49,18 @@ pub(super) fn was_hanging(read: &PagerRead<'_>) -> bool {
     has_just_timed_out && is_soon_after_end && !was_muted && !excused(read).failed_requests
 }
 
-/// Returns true if Alertmanager may still retry the page of an alert that is muted or has ended.
-/// tocsin must then read often, because the log shows such a delivery only until the group's next
-/// flush, which omits the alert.
-pub(super) fn awaits_retry(read: &PagerRead<'_>, new: &PagerFacts) -> bool {
+/// Returns true if Alertmanager may still send the page of an alert that is muted or has ended. tocsin
+/// must then read often, because the log shows such a delivery only until the group's next flush,
+/// which omits or resolves the alert.
+pub(super) fn awaits_last_page(read: &PagerRead<'_>, new: &PagerFacts) -> bool {
+    let is_late = read.may_be_late
+        && read.has_ended()
+        && read.entry.error.is_none()
+        && new.evidence != PageEvidence::Logged;
+    (is_late || awaits_retry(read, new)) && read.entry.round.basis.names_alerts()
+}
+
+fn awaits_retry(read: &PagerRead<'_>, new: &PagerFacts) -> bool {
     let is_retrying = read.health.is_some_and(|pager| {
         pager.request_failed_at > pager.gave_up_at
             && read.now < pager.request_failed_at + read.margins().retries
@@ -60,5 +68,5 @@ pub(super) fn awaits_retry(read: &PagerRead<'_>, new: &PagerFacts) -> bool {
     let has_failed =
         new.evidence == PageEvidence::NotSent && new.obstacle == Some(Obstacle::FailedRequests);
     let leaves_group = read.has_ended() || matches!(new.stage, PageStage::Muted(_));
-    is_retrying && has_failed && leaves_group && read.entry.round.basis.names_alerts()
+    is_retrying && has_failed && leaves_group
 }

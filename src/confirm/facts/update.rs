@@ -12,9 +12,9 @@ pub(super) fn updated(read: &PagerRead<'_>, earlier: Option<&FiringFacts>) -> Pa
     let old = read.old.clone();
     let recorded = page_evidence::recorded(read);
     if read.firing.facts.phase == FiringPhase::Read {
-        // The firing has been read since its end. Only a request that was still under way can change
-        // anything.
-        let evidence = counted_evidence::after_end(read, recorded);
+        // The firing has been read since its end. Only a request that was still under way, or a late
+        // page, can change anything.
+        let evidence = counted_evidence::after_end(read, page_evidence::after_end(read, recorded));
         return PagerFacts { evidence, obstacle: obstacle::after_end(read), ..old };
     }
     if recorded == PageEvidence::Logged {

@@ -1,5 +1,7 @@
 //! Which short firings the backup is told of, beside crashes, restarts and failed requests.
 
+use std::collections::BTreeSet;
+
 use super::told::{batches, told_names};
 use crate::engine::RouteDefinition;
 use crate::engine::tests::confirm::failing_pagers::{Setup, config, pages_for, site};
@@ -428,4 +430,42 @@ fn the_backup_is_told_during_an_outage_and_the_late_page_then_counts() {
     world.wait(20 * MINUTE);
     assert_eq!(views.explain(&mut world, "a", None)["verdict"]["pageOutcome"], "paged");
     assert_eq!((told_names(&world), world.sidecar.sent.len()), (vec!["a"], 0));
+}
+
+/// The outcomes of a firing that ends while the link is cut, for several phases of the reads.
+fn late_outcomes(flush_interval: u64) -> BTreeSet<String> {
+    let mut routes = config("webhook");
+    routes.routes[0].group_wait = Some(secs(flush_interval));
+    routes.routes[0].group_interval = Some(secs(flush_interval));
+
+    let outcome = |read_phase| {
+        let mut world = site(Setup::Counters, &routes, Answer::Ok);
+        (world.alertmanagers[0].is_clustered, world.read_phase) = (true, read_phase);
+        world.confirm();
+        world.step();
+
+        let mut views = Views::attach(&mut world);
+        world.cut_off();
+        world.fire("a");
+        world.wait(30);
+        world.resolve("a");
+        world.wait(10);
+        world.repair_links();
+        world.wait(5 * MINUTE);
+
+        let sent = &world.alertmanagers[0].sim.sent;
+        assert!(sent.iter().any(|it| it.names().contains(&"a".to_owned())));
+        views.explain(&mut world, "a", None)["verdict"]["pageOutcome"].as_str().unwrap().to_owned()
+    };
+    (0..MINUTE).step_by(15).map(outcome).collect()
+}
+
+#[test]
+fn a_late_page_counts_although_its_resolve_replaces_it_in_the_log_within_a_minute() {
+    assert_eq!(Vec::from_iter(late_outcomes(20)), ["paged"]);
+}
+
+#[test]
+fn a_late_page_that_no_read_can_see_is_not_called_missed() {
+    assert_eq!(Vec::from_iter(late_outcomes(2)), ["paged", "unknown"]);
 }
