@@ -3,6 +3,7 @@
 //! This module sends requests and decodes responses. `src/daemon/backup` decides when to poll.
 
 pub(crate) mod alertmanager;
+pub(crate) mod denials;
 mod exposition;
 pub(crate) mod prometheus;
 pub(crate) mod timers;

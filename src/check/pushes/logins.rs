@@ -11,9 +11,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::check::verdict::{Finding, ago};
-use crate::daemon::backup::prometheus::Denials;
 use crate::daemon::{PushKind, push_kind};
 use crate::model::Timestamp;
+use crate::remote::denials::Denials;
 
 const MAX_SENDERS: usize = 100;
 const MAX_PROGRAM_CHARS: usize = 50;

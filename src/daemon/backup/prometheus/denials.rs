@@ -1,48 +1,14 @@
-//! When a sender whose pushes get 401 counts as *locked out*.
-//!
-//! One 401 means little: wget sends its password only after one, and two files cannot change in the
-//! same instant. A rule engine resends every minute, so 90s without an accepted push is a lockout. It
-//! ends an hour after the last 401, or a retired sender would fail the check forever.
+//! Tells the polled Prometheus's 401s from a stranger's.
 
 use std::time::Duration;
-
-use serde::{Deserialize, Serialize};
 
 use super::observation::Observation;
 use super::proof::Proof;
 use crate::model::Timestamp;
-use crate::remote::timers::scaled;
+use crate::remote::denials::Denials;
 
-const DELAY: Duration = Duration::from_secs(90);
-const RETENTION: Duration = Duration::from_hours(1);
 /// A poll finds Prometheus's error at most this long after the 401.
 const MAX_LAG: Duration = Duration::from_mins(2);
-
-/// A sender's 401s since its last accepted push. This is a stored format.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Denials {
-    first_at: Timestamp,
-    last_at: Timestamp,
-}
-
-impl Denials {
-    /// The `earlier` ones, and one more.
-    pub(crate) fn add(earlier: Option<Self>, at: Timestamp) -> Self {
-        Self { first_at: earlier.map_or(at, |it| it.first_at.min(at)), last_at: at }
-    }
-
-    /// The time of the first, if the sender is locked out.
-    pub(crate) fn lockout(self, now: Timestamp, poll_interval: Duration) -> Option<Timestamp> {
-        let is_locked_out = now.since(self.first_at) >= scaled(DELAY, poll_interval)
-            && self.is_recent(now, poll_interval);
-        is_locked_out.then_some(self.first_at)
-    }
-
-    pub(super) fn is_recent(self, now: Timestamp, poll_interval: Duration) -> bool {
-        now.since(self.last_at) < scaled(RETENTION, poll_interval)
-    }
-}
 
 /// Updates the polled Prometheus's 401s. `denied_at` is when any push last got one. That may be a
 /// stranger's, so it counts only if Prometheus has counted an error for tocsin at about that time.

@@ -25,7 +25,6 @@ mod simulated;
 mod task;
 mod timeouts;
 
-pub(crate) use self::denials::Denials;
 pub(crate) use self::fault::error_of_all;
 pub(crate) use self::implied::{implied_config, is_implied, unproven_entry};
 pub(crate) use self::observation::{List, Listed, Observation};

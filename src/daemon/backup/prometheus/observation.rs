@@ -7,12 +7,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::denials::Denials;
 use super::own_alert::{HOST, Raised};
 use super::pushes::Push;
 use crate::engine::SilentRuleEngine;
 use crate::model::Timestamp;
 use crate::net::Redirect;
+use crate::remote::denials::Denials;
 use crate::remote::prometheus::server::sender_with_suffix;
 use crate::remote::prometheus::targets::{Targets, origin};
 use crate::remote::prometheus::{OwnTarget, ReadError, Rule, Server, Settings};
