@@ -4,6 +4,9 @@ route:
   routes:
     - matchers: [severity="critical"]
       receiver: oncall
+    # An alert that only falls through to an empty receiver counts as a missed page.
+    - matchers: [severity!="critical"]
+      receiver: nobody
 receivers:
   - name: nobody
   - name: oncall
