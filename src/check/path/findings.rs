@@ -30,6 +30,11 @@ pub(super) fn by_part(
 }
 
 impl PartFinding {
+    /// A lapse has no link. It only warns, but who is being paged matters as much as a failure.
+    pub(super) fn urgency(&self) -> LinkStatus {
+        if self.link.is_none() { LinkStatus::Failed } else { self.status }
+    }
+
     pub(super) fn new(finding: &Finding, link: &Link, verdict: &Verdict) -> Self {
         let (member, entry) = match &finding.subject {
             Subject::Alertmanager { url, entry, .. } => (Some(url.clone()), entry.clone()),

@@ -37,8 +37,7 @@ impl PagingPath {
         let mut parts = Vec::new();
         for (id, name) in names {
             let Some(mut findings) = by_part.remove(&id) else { continue };
-            // A lapse has no link. It comes first, because who is being paged matters most.
-            findings.sort_by_key(|it| Reverse((it.is_problem, it.status, it.link.is_none())));
+            findings.sort_by_key(|it| Reverse((it.is_problem, it.urgency(), it.link.is_none())));
             let Some(first) = findings.first() else { continue };
 
             let (status, figure) = (first.status, figure::of(id, &findings, verdict, facts));
@@ -52,7 +51,8 @@ impl PagingPath {
         }
 
         let troubled = parts.iter().filter(|part| part.findings.iter().any(|it| it.is_problem));
-        let worst = troubled.min_by_key(|part| (Reverse(part.status), part.id));
+        let urgency = |part: &Part| part.findings.first().map(PartFinding::urgency);
+        let worst = troubled.min_by_key(|part| (Reverse(urgency(part)), part.id));
         let (verdict, status) = headline(verdict, facts, worst);
         Self {
             verdict,
