@@ -220,7 +220,7 @@ impl Facts {
 
         self.observed.alertmanagers.extend(setup::missing_discovery_files(&self.prepared.config));
 
-        self.observed.configuration.extend(reloads::unloaded_file(options));
+        self.observed.configuration.extend(setup::unloaded_file(options));
 
         if !self.notifies() {
             return;

@@ -8,10 +8,14 @@ use std::path::Path;
 use super::facts::backup_of;
 use super::verdict::{Finding, count};
 use super::{common, flags, reloads};
-use crate::config::{ClientAuth, Config, FileRole, PrometheusConfig, WebConfig, glob};
+use crate::config::flags::{identity, key};
+use crate::config::{ClientAuth, Config, FileRole, PrometheusConfig, WebConfig, glob, text_file};
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::daemon::{Handle, Options};
 use crate::forward::QueueView;
+
+/// The file that the installer and the packages lay down.
+const INSTALLED_FILE: &str = "/etc/tocsin/tocsin.yml";
 
 /// Fails in the modes that never notify.
 pub(super) fn mode(prepared: &PreparedDelivery) -> Vec<Finding> {
@@ -179,9 +183,47 @@ pub(super) fn peers(daemon: &Handle, options: &Options) -> Vec<Finding> {
     vec![Finding::ok(format!("{count} in the cluster"))]
 }
 
+/// Warns if someone has put flags into the installed file, which an older host may not load. This
+/// blocks.
+pub(super) fn unloaded_file(options: &Options) -> Option<Finding> {
+    unloaded(Path::new(INSTALLED_FILE), options)
+}
+
+fn unloaded(path: &Path, options: &Options) -> Option<Finding> {
+    key::position(path, &text_file::read(path).ok()?)?;
+    let wanted = identity(path);
+    let is_loaded = options.config_files.iter().any(|file| identity(file) == wanted);
+
+    let path = path.display();
+    (!is_loaded).then(|| {
+        Finding::warning(
+            format!("{path} has flags, but tocsin does not load it"),
+            &format!(
+                "Add --config.file={path} to ARGS in /etc/default/tocsin, and restart tocsin."
+            ),
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_installed_file_gets_a_warning_only_for_flags_that_are_not_loaded() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("tocsin.yml");
+        let config_files = vec![directory.path().join("./tocsin.yml")];
+        let (without, with) = (Options::default(), Options { config_files, ..Options::default() });
+        assert!(unloaded(&path, &without).is_none());
+
+        std::fs::write(&path, "receiver_tests: [{receiver: backup, every: 1w}]").unwrap();
+        assert!(unloaded(&path, &without).is_none());
+
+        std::fs::write(&path, "flags: {log.level: debug}").unwrap();
+        assert!(unloaded(&path, &without).unwrap().message.ends_with("does not load it"));
+        assert!(unloaded(&path, &with).is_none());
+    }
 
     #[test]
     fn a_listener_is_open_beyond_loopback_if_only_alertmanager_requires_credentials() {
