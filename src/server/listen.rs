@@ -84,7 +84,6 @@ pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String 
     if let Some(external) = &options.external_url {
         let url = complete_url(external).unwrap_or_else(|err| {
             tracing::warn!(
-                url = external,
                 %err,
                 "--web.external-url is invalid, so the links in notifications do not work"
             );

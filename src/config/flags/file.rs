@@ -115,6 +115,11 @@ fn text(flag: &Arg, value: &Value<'_>, parser: &mut Command) -> Option<String> {
 
     let name = flag.get_long()?;
     let Err(error) = parser.try_get_matches_from_mut([argument(name, text.as_ref())]) else {
+        // The error about a missing file would quote it.
+        if is_path(flag) && text.contains("://") {
+            value.secret_error("must be a path, not a URL");
+            return None;
+        }
         return Some(text);
     };
     // A URL may have a token or a password. The parsers of those flags do not quote it.
@@ -126,10 +131,14 @@ fn text(flag: &Arg, value: &Value<'_>, parser: &mut Command) -> Option<String> {
     None
 }
 
+fn is_path(flag: &Arg) -> bool {
+    matches!(value_name(flag), "FILE" | "DIR")
+}
+
 /// Makes a path relative to the file.
 fn resolve(flag: &Arg, text: String, directory: &Path) -> OsString {
     match (value_name(flag), text.strip_prefix("unix:")) {
-        ("FILE" | "DIR", _) => resolve_path(directory, &text).into(),
+        _ if is_path(flag) => resolve_path(directory, &text).into(),
         ("ADDRESS", Some(socket)) => {
             let mut address = OsString::from("unix:");
             address.push(resolve_path(directory, socket));

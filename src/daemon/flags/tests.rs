@@ -98,6 +98,8 @@ fn no_error_shows_a_secret() {
         "heartbeat.url: {http://a/hunter2: b}",
         "heartbeat.ur: http://a/hunter2",
         "heartbeat.url-file: http://a/hunter2",
+        "heartbeat.http.config.file: http://a/hunter2",
+        "delivery.local-routes: http://a/hunter2",
         "prometheus.url: http://a:hunter2@b",
         "--heartbeat.url=http://a/hunter2",
         "- --heartbeat.url=http://a/hunter2",
