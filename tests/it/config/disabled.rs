@@ -99,7 +99,8 @@ async fn hold_and_repair(flags: &[&str], file: &str, held: &str, working: &[&str
     for path in working {
         wait_for_sorted(&sink, path, &all[..4]).await;
     }
-    wait_for_check(&tocsin, 1, &[finding, &format!("{file}:")]).await;
+    let printed = wait_for_check(&tocsin, 1, &[finding, &format!("{file}:")]).await;
+    assert!(held != "/sms" || !printed.contains("on its way"), "{printed}");
     assert_eq!(tocsin.metric("prometheus_config_last_reload_successful", &[]).await, Some(0.0));
     assert_eq!(sorted_pages(&sink, held), all[..2]);
 

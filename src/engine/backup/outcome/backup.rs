@@ -76,7 +76,13 @@ impl Engine {
             return AtBackup::Held(Hold::Fallback);
         }
 
-        if !members.iter().any(|(group, _)| has_error(group)) {
+        // A receiver whose file is invalid gets nothing until the repair.
+        let is_disabled =
+            |receiver: &str| self.delivery.plan().is_some_and(|it| it.holds(receiver));
+        if !members
+            .iter()
+            .any(|(group, _)| has_error(group) || is_disabled(&group.options.receiver))
+        {
             return AtBackup::Due(cause);
         }
 
