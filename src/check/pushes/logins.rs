@@ -107,7 +107,7 @@ impl Logins {
             let since = denials.and_then(|it| it.lockout(now, poll_interval));
             let since = since.filter(|_| polled.is_none() || program != PROMETHEUS);
             let program = if program.is_empty() { "a client" } else { program };
-            locked_out.extend(since.map(|since| (format!("{program} of user {user}"), since)));
+            locked_out.extend(since.map(|since| (format!("{program} with UID {user}"), since)));
         }
 
         let finding = |(name, since)| {
@@ -152,7 +152,7 @@ mod tests {
 
         logins.deny(&sender(1, "vmalert/2"), at(100));
         assert_eq!(messages(&logins, 189), [""; 0]);
-        let message = "vmalert of user 1 is locked out: its pushes get 401 (first 1m ago)";
+        let message = "vmalert with UID 1 is locked out: its pushes get 401 (first 1m ago)";
         assert_eq!(messages(&logins, 190), [message]);
     }
 

@@ -72,7 +72,7 @@ async fn only_a_sender_that_has_logged_in_before_fails_the_check_with_its_401s()
         assert_eq!(push(&tocsin, agent, "old").await, 401);
     }
 
-    let text = wait_for(&tocsin, &["check"], Some(1), "FAILED  vmalert of user ").await;
+    let text = wait_for(&tocsin, &["check"], Some(1), "FAILED  vmalert with UID ").await;
     assert!(
         text.lines().filter(|it| it.contains("is locked out")).all(|it| it.contains("vmalert"))
     );
