@@ -101,7 +101,9 @@ async fn waiting_reports_keep_no_other_reader_out() {
 async fn a_forwarder_names_the_firings_that_no_alertmanager_accepted() {
     let sink = Sink::start().await;
     sink.set_reply(Reply::Status(503));
-    let tocsin = TocsinBuilder::forwarding_to(&[sink.address().to_string()]).start().await;
+    // Otherwise `Lost` would be late if a request happened to fail before its resolve.
+    let builder = TocsinBuilder::forwarding_to(&[sink.address().to_string()]);
+    let tocsin = builder.flag("--alertmanager.late-max-age=0s").start().await;
     let firing = |name| json!([{ "labels": { "alertname": name } }]);
     let resolved = |name| json!([{ "labels": { "alertname": name }, "endsAt": ago(0) }]);
 
