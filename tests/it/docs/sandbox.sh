@@ -434,6 +434,8 @@ both_paths_got() {
 }
 
 after_service() {
+  # Unlike systemd, this sandbox closes the socket during a restart, so a push may have failed then.
+  : >"$work/rule-engine.log"
   curl --fail -X POST alertmanager-{0,1}:9093/-/reload
   sed -i 's/^route:$/&\n  group_wait: 0s\n  group_interval: 1s/' /etc/tocsin/routes.yml
   sed 's|\[examples/|[|' "$ROOT/prometheus.yml.example" >/etc/tocsin/prometheus.yml
