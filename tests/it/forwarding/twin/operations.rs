@@ -137,8 +137,8 @@ pub(super) async fn roll_everything(twin: &mut Twin) {
     twin.site.prometheus.start_again().await;
     twin.expect("Waiting", "+").await;
 
-    // Prometheus has begun each firing anew. tocsin cannot tell whether the new Alertmanager has had
-    // those in time, so it would repeat one that ended before its own copy's flush.
+    // After Prometheus's restart, each alert is a new firing. If one resolved before the flush of
+    // tocsin's copy, tocsin would deliver it late, and the pager would get a duplicate.
     twin.wait_until_discovered().await;
     twin.wait_minutes(2.0).await;
 }
