@@ -5,11 +5,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use prometheus::Registry;
 
+use super::referenced_files;
 use super::wiring::Wiring;
-use crate::config::{Config, ConfigError, HttpClientConfig, LoneFile, Warning};
+use crate::config::{
+    Config, ConfigError, FileRole, HttpClientConfig, LoneFile, Warning, WarningCode,
+};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::backup::alertmanagers::logs::state_reader;
 use crate::daemon::{Options, SIDECAR_ADDRESS, clock, cluster};
@@ -30,12 +33,13 @@ pub struct CheckedConfig {
 ///
 /// # Errors
 ///
-/// The error that a startup or a reload would fail with.
+/// The error that a startup or a reload would fail with, or that of an invalid discovery file.
 pub fn check(options: &Options) -> anyhow::Result<CheckedConfig> {
     let mut wiring = wire(options)?;
     wiring.coordinator.reload(clock::now())?;
     let config = Arc::clone(wiring.coordinator.current());
     check_tenants(&config)?;
+    check_discovery_files(&config)?;
 
     let warnings = wiring.delivery.borrow().warnings.clone();
     Ok(CheckedConfig { config, warnings })
@@ -112,4 +116,16 @@ fn listeners(options: &Options) -> Vec<SocketAddr> {
 
 fn check_tenants(config: &Config) -> Result<(), ConfigError> {
     config.tenant_error().map_or(Ok(()), |error| Err(ConfigError::UnknownTenant(error)))
+}
+
+/// A restart would drop the Alertmanagers of an invalid discovery file. A missing one only causes a
+/// warning, because another program may be about to write it.
+fn check_discovery_files(config: &Config) -> anyhow::Result<()> {
+    let files = config.remarks().flat_map(|remarks| &remarks.files);
+    let files = files.filter(|file| file.role == FileRole::Targets);
+    let mut problems = files.flat_map(referenced_files::check);
+    if let Some(invalid) = problems.find(|problem| problem.code == WarningCode::InvalidFile) {
+        bail!("{invalid}");
+    }
+    Ok(())
 }

@@ -102,6 +102,13 @@ async fn check_config_follows_the_flags_and_checks_other_files_alone() {
         assert!(passed == is_valid && output.contains(text), "{arguments}: {output}");
     }
 
+    // A restart would leave tocsin without these Alertmanagers.
+    let targets = std::fs::read_to_string(tocsin.directory().join("alertmanagers.json")).unwrap();
+    tocsin.set_file("alertmanagers.json", r#"{"targets": ["a:9093"]}"#);
+    let (passed, output) = check_config(&tocsin, "tocsin.yml").await;
+    assert!(!passed && output.contains("alertmanagers.json: "), "{output}");
+    tocsin.set_file("alertmanagers.json", &targets);
+
     for (jobs, error) in
         [("expected_alerts: 1", "jobs.yml:1:18: "), ("flags: {}", "only in a regular file")]
     {

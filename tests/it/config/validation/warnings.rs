@@ -10,7 +10,7 @@ const STATIC: &str = "static_configs: [{targets: ['x:1'], labels: {zone: eu}}, {
 const EMAIL: &str = "smarthost: 'x:25', from: a@x, to: b@x";
 
 /// The files next to every configuration.
-const FILES: [(&str, &[u8]); 11] = [
+const FILES: [(&str, &[u8]); 10] = [
     ("key", b"s3cret\n"),
     ("empty", b"\n"),
     ("pasted", "s3cret\u{200b}".as_bytes()),
@@ -21,7 +21,6 @@ const FILES: [(&str, &[u8]); 11] = [
     ("legacy.tmpl", b"\nSt\xf6rung"),
     ("good.json", br#"[{"targets": ["x:1"]}]"#),
     ("url.json", br#"[{"targets": ["x:1", "http://y:1"]}]"#),
-    ("bad.json", br#"{"targets": ["x:1"]}"#),
 ];
 
 /// A code, a configuration with `<<mistake>><<correction>>`, and parts of the warning.
@@ -195,7 +194,6 @@ fn file_cases() -> Vec<Case> {
         ("invalid-file", key_file("<<pasted>><<key>>"), &["zero-width space"]),
         ("invalid-file", key_file("<<legacy>><<key>>"), &["save the file as UTF-8"]),
         ("invalid-file", slack("x", "<<l>><<o>>*.tmpl"), &["a.yml:4:", "legacy.tmpl: line 2 is not valid UTF-8"]),
-        ("invalid-file", targets("'<<b>><<g>>*.json'"), &["a.yml:3:", "bad.json"]),
     ]
 }
 
