@@ -28,5 +28,8 @@ flags:
   # Set the address for the links in the backup's pages.
   # web.external-url: http://localhost:9095
 
+  # Require a password from every client.
+  # web.config.file: web.yml
+
 # Send the backup a real test page at the first startup, and then once a week.
 # receiver_tests: [{receiver: backup, every: 1w}]

@@ -5,6 +5,8 @@
 trap 'echo "Failed in ${FUNCNAME[*]:-}: $BASH_COMMAND" >&2' ERR
 trap '[ $? = 0 ] || { uniq -c /run/requests; show_logs; }' EXIT
 
+own_entry='{static_configs: [{targets: ["alertmanager-0:9093"]}]}'
+
 show_logs() { sudo journalctl --boot --lines=40 --output=cat --unit='tocsin*'; }
 
 step_the_guest_boots() { sudo systemctl is-system-running --wait; }
@@ -79,7 +81,7 @@ resume_alertmanager() {
 # Starts Prometheus with the rules of `rules 0`. It sends only to Alertmanager.
 start_prometheus() {
   save /etc/prometheus/rules.yml "$(rules 0)"
-  save /etc/prometheus/prometheus.yml $'alerting: {alertmanagers: [{static_configs: [{targets: ["alertmanager-0:9093"]}]}]}\n'
+  save /etc/prometheus/prometheus.yml "alerting: {alertmanagers: [$own_entry]}"$'\n'
   sudo systemctl restart prometheus
   retry curl -fsS localhost:9090/-/ready
 }
@@ -112,7 +114,9 @@ save() {
       sudo sed -i /^rule_files/d "${1%,*}"
       sudo tee -a "${1%,*}" <<<"${2/rule_files:/$'rule_files:\n  - rules.yml'}"
       ;;
-    /etc/prometheus/prometheus.yml) sudo tee "$1" <<<"$2rule_files: [rules.yml]" ;;
+    *'.service, additions') grep = <<<"$2" | sudo sed -i '/^\[Service]$/r /dev/stdin' "${1%,*}" ;;
+    # A reader keeps the entry for their own Alertmanagers.
+    /etc/prometheus/prometheus.yml) sed "s/- static_configs.*alertmanager-1.*/- $own_entry/" <<<"$2rule_files: [rules.yml]" | sudo tee "$1" ;;
     *) sudo tee "$1" <<<"$2" ;;
   esac
 }

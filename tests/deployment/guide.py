@@ -20,7 +20,7 @@ def command(language: str, text: str) -> str:
 
 
 def functions(page: str) -> str:
-    """The section "2. Configure the backup" becomes `guide_configure_the_backup`. It includes its subsections."""
+    """The section "2. Connect a switch" becomes `guide_connect_a_switch`. It includes its subsections."""
     script = ""
     sections = page.split("\n## ")[1:]
     subsections = [part for section in sections for part in section.split("\n### ")[1:]]

@@ -17,7 +17,7 @@ from guest import Guest, ScriptError
 
 HERE = Path(__file__).resolve().parent
 # Of two sections with the same name, the later one counts.
-GUIDES = ["../CHANGELOG.md", "scripts.md", "backup/README.md", "install.md", "kubernetes.md", "setup.md"]
+GUIDES = ["../CHANGELOG.md", "scripts.md", "notifier/README.md", "install.md", "kubernetes.md", "setup.md"]
 
 
 def script_of(scenario: str) -> str:

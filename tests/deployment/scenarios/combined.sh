@@ -1,10 +1,12 @@
 # shellcheck shell=bash
-# The setup and the backup's recipe on one host, in both orders and after an upgrade, with an Alertmanager that needs a password.
+# The whole setup on one host, in two orders and after an upgrade, with an Alertmanager that needs a password.
 
 credentials='basic_auth: {username: prometheus, password: PASSWORD}'
+own_entry="{static_configs: [{targets: [alertmanager-0:9093]}], $credentials}"
 
 step_the_host_is_prepared() {
   prepare_host
+  sudo mount -t tmpfs -o size=1m none /srv
   save /etc/prometheus/web.yml "basic_auth_users: {prometheus: '$(htpasswd -nbB -C 4 prometheus PASSWORD | cut -d: -f2)'}"
   save /etc/default/prometheus-alertmanager 'ARGS=--web.config.file=/etc/prometheus/web.yml'
 }
@@ -13,7 +15,7 @@ step_the_host_is_prepared() {
 start_without_tocsin() {
   sudo systemctl disable --now rule-engine tocsin.socket tocsin || true
   sudo systemctl stop prometheus prometheus-alertmanager
-  sudo rm -rf /etc/{tocsin,default/tocsin,cron.d/export} /var/lib/{tocsin,prometheus/alertmanager/*} /usr/lib/systemd/system/tocsin.* /var/tmp/revoked
+  sudo rm -rf /etc/{tocsin,default/tocsin,cron.d/export} /srv/full /var/lib/{tocsin,prometheus/alertmanager/*} /usr/lib/systemd/system/tocsin.* /var/tmp/revoked
   : | sudo tee /run/requests
 
   save /etc/prometheus/alertmanager.yml '
@@ -29,26 +31,14 @@ receivers:
   - {name: on-call, pagerduty_configs: [{routing_key: key, url: "http://hooks.example.org/pager"}]}'
   resume_alertmanager
   save /etc/prometheus/rules.yml "$(rules 0)"
-  save /etc/prometheus/prometheus.yml "alerting: {alertmanagers: [{static_configs: [{targets: [alertmanager-0:9093]}], $credentials}]}"$'\n'
+  save /etc/prometheus/prometheus.yml "alerting: {alertmanagers: [$own_entry]}"$'\n'
   sudo systemctl restart prometheus
   retry grep /pager /run/requests
 }
 
-# The recipe's excerpt omits the credentials that Prometheus already has.
-add_the_backup_beside_alertmanager() {
-  guide_configure_the_backup
-  guide_set_the_flags
-  guide_add_tocsin_to_prometheus
-  sudo sed -i "/alertmanager-0/a \\      $credentials" /etc/prometheus/prometheus.yml
-  guide_start_and_check
-}
-
-add_the_notifier() {
-  guide_send_prometheus_s_alerts
-  guide_monitor_tocsin
+add_the_other_senders_and_local_routes() {
   guide_add_a_rule_engine
   guide_watch_a_cron_job
-  guide_name_your_pagers
   guide_add_local_routes
 }
 
@@ -59,17 +49,26 @@ set_missed() {
 
 each_has_once() { received 1 "/local $1:Missed" && received 1 "/backup $1:Missed"; }
 
-everything_works() {
+# Lets cron run the recipe's line as the failing job $1, and fills the rule engine's disk.
+the_job_and_the_rule_engine_reach_alertmanager() {
+  save /etc/cron.d/now "$(sed "s/ExportFailed/$1/; s/export-orders/& $1/; s/^0 3/* */" /etc/cron.d/export)"
+  sudo fallocate --length 1m /srv/full
+  retry is_forwarded "$1"
+  retry is_forwarded DiskAlmostFull
+
+  sudo rm /etc/cron.d/now /srv/full
+  retry fails is_forwarded DiskAlmostFull
+}
+
+a_missed_page_reaches_the_local_route_and_the_backup() {
   guide_test_the_receivers
-  prints 'If Alertmanager does not page, tocsin does' tocsin check
+  prints PROTECTED tocsin check
   prints '1 watched' tocsin check
   retry is_forwarded Watchdog
   retry grep /ping/TOKEN /run/requests
-  # No step has let Steady resolve, or page again.
-  received 1 /pager
 
   sudo sed -i 's/^route:$/&\n  group_wait: 5s\n  group_interval: 15s/' /etc/tocsin/routes.yml
-  curl -fsS -X POST localhost:9095/-/reload
+  sudo systemctl reload tocsin
   revoke_the_pagers_key
   set_missed 1
   retry each_has_once firing
@@ -78,23 +77,44 @@ everything_works() {
   each_has_once firing
 }
 
-step_the_notifier_then_the_backup() {
+step_the_setup_works() {
   start_without_tocsin
   set_up_forwarding
-  add_the_notifier
-  guide_configure_the_backup
-  guide_set_the_flags
-  guide_start_and_check
+  guide_send_prometheus_s_alerts
+  guide_monitor_tocsin
+  add_the_other_senders_and_local_routes
+  guide_name_your_pagers
+  guide_add_a_backup
   cmp /etc/default/tocsin /share/checkout/packaging/templates/default
-  everything_works
+
+  # No step has let Steady resolve, or page again.
+  received 1 /pager
+  the_job_and_the_rule_engine_reach_alertmanager FirstFailed
 }
 
-step_the_backup_then_the_notifier() {
+# The spool would hide a job's 401, so the metrics must have none.
+step_it_works_with_a_password_at_tocsin_too() {
+  guide_require_a_password
+  the_job_and_the_rule_engine_reach_alertmanager SecondFailed
+  curl -fsS -u "tocsin:$(</etc/tocsin/password)" -o metrics localhost:9095/metrics
+  grep -x 'tocsin_pushes_rejected_total{code="401"} 0' metrics
+
+  retry prints '"1"' curl -fsS 'localhost:9090/api/v1/query?query=up'
+  a_missed_page_reaches_the_local_route_and_the_backup
+  fails push WithoutPassword
+}
+
+step_the_backup_comes_first_and_tocsin_becomes_the_only_path() {
   start_without_tocsin
   set_up_forwarding
-  add_the_backup_beside_alertmanager
-  add_the_notifier
-  everything_works
+  guide_send_prometheus_s_alerts
+  guide_name_your_pagers
+  guide_add_a_backup
+  add_the_other_senders_and_local_routes
+  guide_only_to_tocsin
+
+  received 1 /pager
+  a_missed_page_reaches_the_local_route_and_the_backup
 }
 
 # The other files are the same in both releases. /share/bin/tocsin-old, if it exists, is the binary to upgrade from.
@@ -105,7 +125,7 @@ step_a_host_has_followed_the_setup_of_0_15() {
   sudo cp -r /share/checkout/tests/deployment/host-0.15.0/. /etc
   sudo /share/checkout/packaging/setup.sh /share/checkout/packaging/templates
   sudo install -m 600 -o tocsin /share/checkout/tests/deployment/host-0.15.0/tocsin/tocsin.yml /etc/tocsin
-  save /etc/tocsin/prometheus.yml "alerting: {alertmanagers: [{static_configs: [{targets: [alertmanager-0:9093]}], $credentials}]}"
+  save /etc/tocsin/prometheus.yml "alerting: {alertmanagers: [$own_entry]}"
   sudo /share/checkout/packaging/install.sh $old
 
   save /etc/prometheus/prometheus.yml $'alerting: {alertmanagers: [{static_configs: [{targets: ["127.0.0.1:9095"]}]}]}\n'
@@ -131,5 +151,6 @@ step_it_moves_over_by_the_changelogs_step() {
   guide_move_the_flags_into_tocsin_yml
   fails prints heartbeat xargs -0 -a "/proc/$(service_property MainPID)/cmdline"
   is_protected_without_a_warning_about_settings
-  everything_works
+  received 1 /pager
+  a_missed_page_reaches_the_local_route_and_the_backup
 }

@@ -20,7 +20,9 @@ step_prometheus_and_alertmanager_start() {
 
 step_the_recipe_works() {
   set_up_forwarding
-  guide_page_a_backup_with_systemd
+  guide_send_prometheus_s_alerts
+  guide_name_your_pagers
+  guide_add_a_backup
   received 1 '/backup firing:TocsinTestNotification'
   retry grep /ping/TOKEN /run/requests
 }

@@ -28,7 +28,12 @@ fn additions(sections: &[&str]) -> String {
 
 /// The flags that the installation and the backup's recipe give the service, as on a command line.
 fn service_recipe() -> String {
-    let added = additions(&["docs/setup.md#2-connect-a-switch", "docs/backup/README.md"]);
+    let added = additions(&[
+        "docs/setup.md#2-connect-a-switch",
+        "docs/setup.md#5-send-prometheuss-alerts",
+        "docs/setup.md#9-name-your-pagers",
+        "docs/setup.md#11-add-a-backup",
+    ]);
     let flags = settings(&added).filter_map(|line| match line.strip_prefix("  ")?.trim() {
         item if let Some(file) = item.strip_prefix("- ") => {
             Some(format!("--config.file=/etc/tocsin/{file}"))
@@ -45,7 +50,7 @@ fn service_recipe() -> String {
 
 #[test]
 fn each_step_uncomments_lines_of_the_installed_file_and_together_they_finish_it() {
-    let added = additions(&["docs/setup.md", "docs/backup/README.md"]);
+    let added = additions(&["docs/setup.md"]);
     let mut file = read("packaging/templates/tocsin.yml");
     for line in settings(&added) {
         let text = line.trim_start();
@@ -53,8 +58,12 @@ fn each_step_uncomments_lines_of_the_installed_file_and_together_they_finish_it(
         assert!(file.lines().any(|it| it == line), "the installed file lacks {line}");
     }
 
-    for section in ["docs/setup.md#the-finished-file", "CHANGELOG.md#move-the-flags-into-tocsinyml"]
-    {
+    // The setup of 0.15.0 had no password.
+    let moved = file.replace("  web.config.file: web.yml\n", "");
+    for (section, file) in [
+        ("docs/setup.md#the-finished-file", file),
+        ("CHANGELOG.md#move-the-flags-into-tocsinyml", moved),
+    ] {
         let finished = &Page::section(section).blocks[0].text;
         assert_eq!(
             Vec::from_iter(settings(finished)),
@@ -115,8 +124,8 @@ fn every_example_has_the_flags_of_the_permanent_recipe() {
 fn every_recipe_has_a_short_timeout_and_no_grace() {
     let entry = Regex::new(r#"targets: \["[\w.]+:9095"\].*\n +timeout: 2s"#).expect("a regex");
     for file in [
-        "docs/backup/README.md",
         "docs/install.md",
+        "docs/setup.md",
         "examples/compose/prometheus/prometheus.yml",
         "examples/kube-prometheus-stack.values.yml",
         "examples/kubernetes-sidecar.yml",

@@ -12,6 +12,7 @@ service_user=65534
 tocsin_pid=''
 service_pid=''
 prometheus_pid=''
+rule_engine_pid=''
 alertmanager_pids=()
 has_peer=false
 peer_pid=''
@@ -85,6 +86,10 @@ save() {
     printf %s "${2/rule_files:/$'rule_files:\n  - rules.yml'}" >>"${1%,*}"
     return
   fi
+  if [[ $1 == *'.service, additions' ]]; then
+    grep = <<<"$2" | sed -i '/^\[Service]$/r /dev/stdin' "${1%,*}"
+    return
+  fi
   mkdir -p "$(dirname "$1")"
   printf %s "$2" >"$1"
   # The guides show only the part of a running Prometheus's file that changes.
@@ -136,6 +141,8 @@ start_tocsin_service() {
   # An empty value clears the list.
   mapfile -t addresses < <(unit_value ListenStream | tac | sed '/^$/,$d' | tac)
 
+  [ ! -e /etc/tocsin/password ] || echo "user = tocsin:$(</etc/tocsin/password)" >"$work/.curlrc"
+
   [ -z "$tocsin_pid" ] || stop "$tocsin_pid"
   systemd-socket-activate "${addresses[@]/#/--listen=}" setpriv --reuid=tocsin --regid=tocsin --init-groups "${start[@]}" 2>>"$work/service.log" &
   tocsin_pid=$!
@@ -153,11 +160,13 @@ start_peer() {
   retry shows prometheus-1:9095/-/ready OK
 }
 
-# Runs the command of the notifier guide's unit, as an unprivileged user with the unit's groups.
+# Runs the command of the setup's unit, as an unprivileged user with the unit's groups and variables.
 start_rule_engine_service() {
   local file=/etc/systemd/system/rule-engine.service
+  [ -z "$rule_engine_pid" ] || kill "$rule_engine_pid"
   setpriv --reuid=$service_user --regid=$service_user --groups="$(sed -n 's/^SupplementaryGroups=//p' $file)" \
-    sh -c "$(sed -n 's/^ExecStart=//p' $file)" 2>"$work/rule-engine.log" &
+    sh -c "exec env $(sed -n 's/^Environment=//p' $file) $(sed -n 's/^ExecStart=//p' $file)" 2>"$work/rule-engine.log" &
+  rule_engine_pid=$!
 }
 
 # Prints a part of the service tocsin in the Compose example, as Compose resolves it. $1 is a Python expression.
@@ -183,10 +192,9 @@ docker() {
 
 # Stands in for systemd. For Alertmanager, it runs the last ExecStart of Debian's unit and its drop-ins as an unprivileged user.
 systemctl() {
-  [ "$*" != "enable --now rule-engine" ] || { start_rule_engine_service; return; }
+  [[ $* != *' rule-engine' ]] || { start_rule_engine_service; return; }
   [[ $1 != @(daemon-reload|enable) ]] || return 0
   [ "$*" != "reload prometheus" ] || { kill -HUP "$prometheus_pid"; return; }
-  [ "$*" != "reload tocsin" ] || { kill -HUP "$tocsin_pid"; return; }
   [[ $* != restart*' tocsin' ]] || { start_tocsin_service; return; }
   [ "$*" = "restart $unit" ]
   [ -z "$service_pid" ] || stop "$service_pid"
@@ -453,7 +461,10 @@ after_service() {
   setpriv --reuid=$service_user --regid=tocsin --clear-groups test -e /etc/tocsin/routes.yml -a ! -r /etc/tocsin/routes.yml
 }
 
-before_whole_setup() { before_service; }
+before_whole_setup() {
+  before_service
+  getent passwd prometheus || useradd --system prometheus
+}
 
 fire_from_every_sender() {
   curl --fail -X POST alertmanager-{0,1}:9093/-/reload
@@ -466,7 +477,8 @@ fire_from_every_sender() {
   fallocate --length 1m /srv/full
 
   # The job is not installed, so it exits with 127.
-  setpriv --reuid=www-data --regid=www-data --init-groups sh -c "$(sed -n 's/.* www-data //p' /etc/cron.d/export)" || [ $? = 127 ]
+  setpriv --reuid=export --regid=export --init-groups \
+    env -i PATH=/usr/bin:/bin "$(grep ^TOCSIN /etc/cron.d/export)" sh -c "$(sed -n 's/.* export //p' /etc/cron.d/export)" || [ $? = 127 ]
 }
 
 after_whole_setup() {
@@ -477,6 +489,10 @@ after_whole_setup() {
   [[ $(tocsin check) == *'1 watched'*Receivers*Backup* ]]
   retry shows 'localhost:9090/api/v1/query?query=tocsin_protected' '"job":"tocsin"'
   cmp /etc/default/tocsin packaging/templates/default
+
+  # The spool would hide a job's 401.
+  shows localhost:9095/metrics 'tocsin_pushes_rejected_total{code="401"} 0'
+  [ "$(curl --disable -s -d '[]' localhost:9095/api/v2/alerts)" = Unauthorized ]
 }
 
 # A host that has followed the setup of 0.15.0 upgrades with no edit.
@@ -583,12 +599,11 @@ after_pair() {
 before_deployment() {
   with_prometheus
   with_checkout
-  save /etc/prometheus/alertmanager.password secret
 }
 
 after_deployment() {
   shows alertmanager-1:9093/api/v2/alerts LowDisk
-  [ "$(notifications_of TocsinTestNotification)" = 6 ]
+  [ "$(notifications_of TocsinTestNotification)" = 4 ]
   shows localhost:9093/api/v2/receivers on-call
 }
 

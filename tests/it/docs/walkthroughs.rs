@@ -116,10 +116,9 @@ async fn the_trial_and_the_rehearsal_work() {
 async fn every_deployment_works() {
     let sections = [
         "docs/setup.md#5-send-prometheuss-alerts",
-        "docs/backup/README.md#5-add-tocsin-to-prometheus",
-        "docs/notifier/README.md#forward-for-prometheus",
+        "docs/notifier/README.md#only-to-tocsin",
+        "docs/setup.md#add-tocsin-to-prometheus",
         "docs/backup/other-setups.md#list-the-alertmanagers-yourself",
-        "docs/backup/other-setups.md#alertmanagers-with-a-password",
         "docs/replacing-alertmanager/README.md#standalone-mode",
     ];
     follow("deployment", &[&FORWARDING, &sections[..]].concat()).await;
@@ -152,13 +151,8 @@ async fn the_notifier_works_as_a_service_with_the_python_rule_engine() {
 #[ignore = "needs real peers and systemd"]
 async fn the_whole_setup_works_and_shows_who_was_paged() {
     let setup = script(&Page::read("docs/setup.md"));
-    let [flags, start, history] = [
-        "docs/backup/README.md#4-set-the-flags",
-        "docs/backup/README.md#6-start-and-check",
-        "docs/on-call.md#find-out-who-was-paged",
-    ]
-    .map(|link| script(&Page::section(link)));
-    let steps = format!("{setup}{flags}{start}fire_from_every_sender\n{history}");
+    let history = script(&Page::section("docs/on-call.md#find-out-who-was-paged"));
+    let steps = format!("{setup}fire_from_every_sender\n{history}");
     run_in_sandbox("whole_setup", &steps).await;
 }
 
@@ -210,7 +204,9 @@ async fn the_systemd_and_compose_recipes_work() {
         "docs/setup.md#8-watch-a-cron-job",
         "docs/scripts.md",
         "docs/backup/README.md#name-your-pagers",
-        "docs/backup/README.md#page-a-backup-with-systemd",
+        "docs/setup.md#5-send-prometheuss-alerts",
+        "docs/setup.md#9-name-your-pagers",
+        "docs/setup.md#11-add-a-backup",
         "docs/backup/README.md#change-the-backup",
         "docs/install.md#page-a-backup-with-docker-compose",
     ];

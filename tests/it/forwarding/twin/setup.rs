@@ -149,7 +149,7 @@ receivers: [{{name: {receiver}, webhook_configs: [{{url: 'http://{sink}/backup?k
     /// where Prometheus's queue matters, because the disk is not.
     fn tocsin_timeout(&self) -> String {
         let pattern = Regex::new(r"(?m)^ +(?:- )?timeout: (\d+)s").expect("a regex");
-        let found = pattern.captures(include_str!("../../../../docs/backup/README.md"));
+        let found = pattern.captures(include_str!("../../../../docs/setup.md"));
         let seconds = found.map_or(10, |found| found[1].parse().expect("a number"));
         if self.warnings > 0 { self.timers.seconds(seconds) } else { format!("{seconds}s") }
     }
