@@ -23,14 +23,12 @@ impl Ledger {
         alerts: &Alerts,
     ) -> Option<LateStep> {
         let state = &mut self.destinations[index];
-        // A status that returns while the resolves still wait for it has hidden nothing.
-        state.is_blind = to.lacks_status && !to.is_unidentified;
-        if !state.is_blind {
+        state.process.note_status(to);
+        if !state.process.is_restart_undetectable() {
             return None;
         }
 
-        if now >= state.resent_at + REPEAT_INTERVAL {
-            state.resent_at = now;
+        if state.process.take_resend(now, REPEAT_INTERVAL) {
             for (slot, stored) in alerts.slots() {
                 let fires = stored.fires(Audience::Alertmanagers, now) || state.keeps(slot);
                 let is_late = matches!(state.exposure(slot), Some(Exposure::Holding { .. }));

@@ -18,8 +18,8 @@ impl Engine {
             let (path, state) = (&self.delivery.direct, &self.ledger.destinations[index]);
             let Some(period) = path.lockout(&state.destination) else {
                 // An Alertmanager that tocsin reaches again keeps them for its review.
-                if state.is_failing {
-                    self.ledger.destinations[index].delivered_directly.clear();
+                if state.health.is_failing() {
+                    self.ledger.destinations[index].process.delivered_directly.clear();
                 }
                 continue;
             };
@@ -45,7 +45,7 @@ impl Engine {
             });
             let delivered = delivered.map(|(slot, _)| *slot).collect();
 
-            self.ledger.destinations[index].delivered_directly = delivered;
+            self.ledger.destinations[index].process.delivered_directly = delivered;
             let [finished, _] = self.ledger.review_direct(index, period.end, &self.alerts);
             steps.push(finished);
         }
@@ -64,7 +64,7 @@ impl Ledger {
     ) -> [LateStep; 2] {
         let state = &self.destinations[index];
         let (mut finished, mut on_time) = (Vec::new(), Vec::new());
-        for &slot in &state.delivered_directly {
+        for &slot in &state.process.delivered_directly {
             let Some((unseen, stored)) = state.unseen.get(&slot).zip(alerts.at(slot)) else {
                 continue;
             };

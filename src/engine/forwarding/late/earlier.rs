@@ -36,7 +36,7 @@ impl Ledger {
         stored: &StoredAlert,
     ) {
         let all = self.destinations.iter_mut();
-        let flushed = Vec::from_iter(all.map(|state| state.flushed_ends.remove(&slot)));
+        let flushed = Vec::from_iter(all.map(|state| state.ends.take_flushed(slot)));
         let (is_event, is_only_path) = (stored.is_event(), stored.is_only_path);
         let Some(ended) = self.ended.get(stored.id).filter(|_| is_event || is_only_path) else {
             return;
@@ -53,9 +53,7 @@ impl Ledger {
             let progress = state.progress(slot);
             if was_flushed && progress.is_open() {
                 let stage = if progress.is_lost() { Stage::Lost } else { Stage::Delivered };
-                state
-                    .earlier_resolves
-                    .insert(slot, EarlierResolve { starts_at, end, sequence, stage });
+                state.ends.earlier.insert(slot, EarlierResolve { starts_at, end, sequence, stage });
             }
         }
     }
@@ -73,7 +71,7 @@ impl Ledger {
         index: usize,
         alerts: &Alerts,
     ) {
-        let mut all = std::mem::take(&mut self.destinations[index].earlier_resolves);
+        let mut all = std::mem::take(&mut self.destinations[index].ends.earlier);
         all.retain(|slot, _| self.is_firing_unsent(index, *slot));
 
         if all.values().any(|it| it.stage == Stage::Lost) {
@@ -85,8 +83,9 @@ impl Ledger {
             }
 
             let is_due = |slot: AlertSlot| {
-                let has_log =
-                    self.of_entry(set).any(|it| !it.is_failing && !it.progress(slot).is_lost());
+                let has_log = self
+                    .of_entry(set)
+                    .any(|it| !it.health.is_failing() && !it.progress(slot).is_lost());
                 alerts.at(slot).is_some_and(|stored| {
                     let own = usize::from(stored.fires(Audience::Alertmanagers, now));
                     !has_log
@@ -98,7 +97,7 @@ impl Ledger {
                 earlier.stage = if is_due(*slot) { Stage::Due } else { Stage::Delivered };
             }
         }
-        self.destinations[index].earlier_resolves = all;
+        self.destinations[index].ends.earlier = all;
     }
 
     /// `None` unless the new firing waits for an earlier resolve.
@@ -109,7 +108,7 @@ impl Ledger {
         to: &Contact,
         slot: AlertSlot,
     ) -> Option<Late> {
-        let earlier = self.destinations[index].earlier_resolves.get(&slot)?;
+        let earlier = self.destinations[index].ends.earlier.get(&slot)?;
         let late = match earlier.stage {
             Stage::Due if !to.is_unidentified => Late::EarlierResolve,
             Stage::Lost | Stage::Due => Late::Waits,
@@ -126,7 +125,7 @@ impl Ledger {
         (slot, stored): (AlertSlot, &StoredAlert),
     ) -> Option<Accepted> {
         let state = &self.destinations[index];
-        let EarlierResolve { starts_at, end, sequence, .. } = *state.earlier_resolves.get(&slot)?;
+        let EarlierResolve { starts_at, end, sequence, .. } = *state.ends.earlier.get(&slot)?;
         let timers = self.routing(state.destination.set).timers(&stored.alert.labels);
         let ends_at = end.at.min(now - MAX_CLOCK_LAG);
         let starts_at = starts_at.min(ends_at - timers.map(|it| it.wait).unwrap_or_default());
@@ -157,7 +156,7 @@ impl Ledger {
         alerts: &Alerts,
     ) {
         let Some(index) = self.index_of(destination) else { return };
-        let all = &mut self.destinations[index].earlier_resolves;
+        let all = &mut self.destinations[index].ends.earlier;
         if all.is_empty() {
             return;
         }

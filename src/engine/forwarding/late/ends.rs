@@ -1,8 +1,77 @@
 //! The states of an end at one Alertmanager, for `resolves` and `earlier`. None is durable.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::engine::store::alerts::AlertSlot;
 use crate::model::{FiringEnd, Sequence, Timestamp};
+
+/// The ends that one Alertmanager has, and may not have flushed or saved.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine::forwarding) struct Ends {
+    pub(in crate::engine::forwarding) latest: BTreeMap<AlertSlot, End>,
+    /// Those whose alerts fire again.
+    pub(super) earlier: BTreeMap<AlertSlot, EarlierResolve>,
+    /// The alerts whose end this process or an earlier one has flushed.
+    flushed: BTreeSet<AlertSlot>,
+    repeated_at: Timestamp,
+}
+
+impl Ends {
+    pub(super) fn on_restart(&mut self) {
+        self.latest.clear();
+        self.earlier.values_mut().for_each(|it| it.stage = Stage::Lost);
+    }
+
+    /// The Alertmanager may have been frozen, so the wait for each flush begins again.
+    pub(super) fn on_outage(&mut self) {
+        self.latest.retain(|_, it| matches!(it, End::Muted { .. }));
+    }
+
+    /// The process was still `running_at` that time.
+    pub(super) fn note_if_flushed(&mut self, slot: AlertSlot, running_at: Timestamp) {
+        if matches!(self.latest.get(&slot), Some(End::Flushing(it)) if it.by <= running_at) {
+            self.flushed.insert(slot);
+        }
+    }
+
+    /// The alert fires again. Returns true if its previous end was flushed.
+    pub(super) fn take_flushed(&mut self, slot: AlertSlot) -> bool {
+        self.flushed.remove(&slot)
+    }
+
+    /// Returns true once per `interval`.
+    pub(super) fn take_repeat(&mut self, now: Timestamp, interval: Duration) -> bool {
+        let is_due = now >= self.repeated_at + interval;
+        if is_due {
+            self.repeated_at = now;
+        }
+        is_due
+    }
+
+    /// A repeat or a renewal has its outcome. If it was sent, its flush is due by `until`.
+    pub(super) fn on_repeat(&mut self, slot: AlertSlot, until: Option<Timestamp>) {
+        let Some(End::Flushing(flush)) = self.latest.get_mut(&slot) else { return };
+        if flush.renewal == Renewal::Due {
+            flush.renewal = Renewal::NotNeeded;
+        } else if let Some(until) = until.filter(|_| flush.repeats == Repeats::None) {
+            (flush.until, flush.repeats) = (flush.until.max(until), Repeats::Sent);
+        }
+    }
+
+    /// The alert leaves the store.
+    pub(in crate::engine::forwarding) fn forget(&mut self, slot: AlertSlot) {
+        self.latest.remove(&slot);
+        self.earlier.remove(&slot);
+        self.flushed.remove(&slot);
+    }
+
+    pub(in crate::engine::forwarding) fn set_clock_back(&mut self, by: Duration) {
+        self.latest.values_mut().for_each(|it| it.set_clock_back(by));
+        self.earlier.values_mut().for_each(|it| it.set_clock_back(by));
+        self.repeated_at = Timestamp::ZERO;
+    }
+}
 
 /// An end that the running process has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,9 +85,15 @@ pub(in crate::engine::forwarding) struct Flush {
     /// When each of its groups has been flushed.
     pub(super) by: Timestamp,
     pub(super) until: Timestamp,
-    /// Only the first repeat that is sent moves `until`.
-    pub(super) was_repeated: bool,
+    pub(super) repeats: Repeats,
     pub(super) renewal: Renewal,
+}
+
+/// Only the first repeat that is sent moves [`Flush::until`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Repeats {
+    None,
+    Sent,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,7 +108,7 @@ impl End {
         matches!(self, Self::Flushing(flush) if flush.until <= running_at)
     }
 
-    pub(in crate::engine::forwarding) fn set_clock_back(&mut self, by: Duration) {
+    fn set_clock_back(&mut self, by: Duration) {
         let (Self::Flushing(Flush { until, .. }) | Self::Muted { until }) = self;
         *until = *until - by;
         if let Self::Flushing(flush) = self {
@@ -44,7 +119,7 @@ impl End {
 
 /// The resolve of an alert's previous firing.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine::forwarding) struct EarlierResolve {
+pub(super) struct EarlierResolve {
     pub(super) starts_at: Timestamp,
     pub(super) end: FiringEnd,
     /// It precedes that of the new firing, which tells their outcomes apart.
@@ -63,15 +138,11 @@ pub(super) enum Stage {
 }
 
 impl EarlierResolve {
-    pub(super) fn lose(&mut self) {
-        self.stage = Stage::Lost;
-    }
-
     pub(super) fn is_active(self) -> bool {
         self.stage != Stage::Delivered
     }
 
-    pub(in crate::engine::forwarding) fn set_clock_back(&mut self, by: Duration) {
+    fn set_clock_back(&mut self, by: Duration) {
         (self.starts_at, self.end.at) = (self.starts_at - by, self.end.at - by);
         if let Stage::SentAt(at) = &mut self.stage {
             *at = *at - by;

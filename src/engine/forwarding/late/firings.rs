@@ -10,13 +10,11 @@
 use std::time::Duration;
 
 use super::ended::EndedFiring;
-use super::ends::{EarlierResolve, End};
 use super::inhibitions::Inhibitions;
 use super::state::{Exposure, Hold, LateStep, Unseen};
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::progress::Progress;
 use crate::engine::forwarding::ledger::state::DestinationState;
-use crate::engine::forwarding::routing::MAX_HOLD;
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Change, ChangeOutcome, Destination, ForwardOutcome, Timestamp};
@@ -37,7 +35,7 @@ impl Ledger {
         for state in &mut self.destinations {
             let was_kept = state.kept.remove(&slot).is_some();
             let earlier = state.unseen.remove(&slot);
-            state.delivered_directly.remove(&slot);
+            state.process.delivered_directly.remove(&slot);
             let late = earlier.filter(|_| !on_time.contains(&state.destination.set));
             if late.is_some() || was_kept {
                 state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
@@ -96,8 +94,7 @@ impl Ledger {
     pub(in crate::engine) fn lose_changes(&mut self, now: Timestamp, at: &Destination) -> bool {
         let Some(index) = self.index_of(at) else { return false };
         let state = &mut self.destinations[index];
-        state.delivered_directly.clear();
-        state.earlier_resolves.values_mut().for_each(EarlierResolve::lose);
+        state.process.delivered_directly.clear();
         let mut has_lost_firing = state.lose_kept();
         for unseen in state.unseen.values_mut() {
             has_lost_firing |= unseen.exposure != Exposure::Unsent;
@@ -106,7 +103,7 @@ impl Ledger {
 
         let has_lost_end = state.lose_ends();
         if has_lost_firing {
-            state.failed_at = now;
+            state.health.on_lost_alerts(now);
             let set = state.destination.set;
             self.renew_events(set);
         }
@@ -121,8 +118,8 @@ impl Ledger {
         index: usize,
         alerts: &Alerts,
     ) -> Option<LateStep> {
-        let began_at = self.destinations[index].outage_since.take()?;
-        self.destinations[index].ends.retain(|_, it| matches!(it, End::Muted { .. }));
+        let began_at = self.destinations[index].health.take_outage()?;
+        self.destinations[index].ends.on_outage();
 
         let state = &self.destinations[index];
         let running = state.unseen.iter().filter(|(_, it)| it.exposure.until() > Some(began_at));
@@ -130,7 +127,7 @@ impl Ledger {
             let stored = alerts.at(*slot)?;
             let exposure = match unseen.exposure.hold() {
                 Some(hold) => {
-                    Exposure::Holding { until: state.flushed_by(now, hold.length()), hold }
+                    Exposure::Holding { until: state.process.flushed_by(now, hold.length()), hold }
                 }
                 None => self.exposure_from(now, state, unseen, stored)?,
             };
@@ -172,7 +169,7 @@ impl Ledger {
                 (true, true, Exposure::OnTime { .. }) => finished.push(*id),
                 (true, true, Exposure::Delayed { until }) if until <= now => finished.push(*id),
                 (false, false, Exposure::Owed(hold)) if is_listed => {
-                    let until = state.flushed_by(now, hold.length());
+                    let until = state.process.flushed_by(now, hold.length());
                     exposed.push((*id, Exposure::Holding { until, hold }));
                 }
                 (false, false, Exposure::Holding { until, .. }) if is_listed && now < until => {}
@@ -181,7 +178,7 @@ impl Ledger {
                 (true, false, _) if !notifies => finished.push(*id),
                 (true, false, Exposure::Owed(hold)) => {
                     *outcome = ChangeOutcome::DeliveredLate;
-                    let until = state.flushed_by(now, hold.length());
+                    let until = state.process.flushed_by(now, hold.length());
                     exposed.push((*id, Exposure::Holding { until, hold }));
                 }
                 // It must not mute its targets for a whole hold, if it ends soon after a restart.
@@ -220,12 +217,11 @@ impl Ledger {
         let (routing, labels) = (self.routing(state.destination.set), &stored.alert.labels);
         let hold = routing.timers(labels)?.hold;
         let length = if stored.is_open_ended() { hold.min(stored.validity()) } else { hold };
-        let until = state.flushed_by(now, length);
-        let is_held = |key| state.held_groups.get(&key).is_some_and(|at| now < *at + hold * 2);
+        let until = state.process.flushed_by(now, length);
         let is_on_time = state.is_prompt(now, unseen.fired_at, hold)
-            && state.dispatches_at <= now
-            && !state.is_blind
-            && (state.held_groups.is_empty() || !routing.groups(labels).any(is_held));
+            && state.process.dispatches_at <= now
+            && !state.process.is_restart_undetectable()
+            && !state.process.has_held_group(now, hold, || routing.groups(labels));
         Some(if is_on_time { Exposure::OnTime { until } } else { Exposure::Delayed { until } })
     }
 
@@ -234,10 +230,11 @@ impl Ledger {
     fn note_held(&mut self, now: Timestamp, index: usize, slot: AlertSlot, alerts: &Alerts) {
         let state = &self.destinations[index];
         let Some((unseen, stored)) = state.unseen.get(&slot).zip(alerts.at(slot)) else { return };
-        if matches!(unseen.exposure, Exposure::Delayed { .. }) && unseen.fired_at <= state.failed_at
+        if matches!(unseen.exposure, Exposure::Delayed { .. })
+            && unseen.fired_at <= state.health.failed_at()
         {
             let groups = self.routing(state.destination.set).groups(&stored.alert.labels);
-            self.destinations[index].held_groups.extend(groups.map(|key| (key, now)));
+            self.destinations[index].process.note_held_groups(now, groups);
         }
     }
 
@@ -256,7 +253,7 @@ impl Ledger {
                 alerts.at(*slot).is_some_and(is_recent)
             });
             self.destinations[index].unseen = all;
-            self.destinations[index].held_groups.retain(|_, at| now < *at + MAX_HOLD * 2);
+            self.destinations[index].process.expire_held_groups(now);
         }
 
         let ended = Vec::from_iter(self.ended.all().iter().map(|(id, it)| (*id, it.valid_until)));
@@ -279,7 +276,7 @@ impl Ledger {
     /// Returns true if an entry has yet to get the alert's firing, and all its Alertmanagers are failing.
     pub(in crate::engine) fn awaits_alertmanager(&self, slot: AlertSlot) -> bool {
         let mut waiting = self.destinations.iter().filter(|state| state.unseen.contains_key(&slot));
-        waiting.any(|state| self.of_entry(state.destination.set).all(|it| it.is_failing))
+        waiting.any(|state| self.of_entry(state.destination.set).all(|it| it.health.is_failing()))
     }
 
     /// Applies a step, as it is decided or replayed. Returns false if it is empty.
@@ -342,11 +339,6 @@ impl Ledger {
 }
 
 impl DestinationState {
-    /// Until an outage has been reviewed, it may hide a restart or a freeze.
-    pub(super) fn works(&self) -> bool {
-        !self.is_failing && self.outage_since.is_none()
-    }
-
     /// No firing is on time whose hold was still running at this time.
     pub(super) fn doubt_since(&self, since: Timestamp, alerts: &Alerts) -> LateStep {
         let delayed = self.unseen.iter().filter_map(|(slot, unseen)| match unseen.exposure {
@@ -369,10 +361,5 @@ impl DestinationState {
         if was_shown && exposure.hold().is_some() {
             self.progress_mut(slot).mark_unsent();
         }
-    }
-
-    /// When a change that it accepts `now` has had this hold.
-    pub(super) fn flushed_by(&self, now: Timestamp, hold: Duration) -> Timestamp {
-        now.max(self.dispatches_at) + hold
     }
 }

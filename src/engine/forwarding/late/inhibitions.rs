@@ -64,7 +64,7 @@ impl<'a> Inhibitions<'a> {
     pub(super) fn flushes_at_once(&mut self, slot: AlertSlot, labels: &LabelSet) -> bool {
         let Self { routing, state, alerts, now, .. } = *self;
         if !state.progress(slot).is_lost()
-            || now < state.dispatches_at
+            || now < state.process.dispatches_at
             || !routing.groups_by_name(labels)
         {
             return false;

@@ -29,7 +29,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::ends::{End, Flush, Renewal};
+use super::ends::{End, Flush, Renewal, Repeats};
 use super::inhibitions::Muting;
 use super::state::LateStep;
 use crate::engine::backup::need::timeouts::Timeouts;
@@ -74,7 +74,7 @@ impl Flush {
         } else {
             Renewal::NotNeeded
         };
-        Self { by, until: by.max(now + wait + MIN_HOLD), was_repeated: false, renewal }
+        Self { by, until: by.max(now + wait + MIN_HOLD), repeats: Repeats::None, renewal }
     }
 }
 
@@ -89,25 +89,21 @@ impl Ledger {
         (alerts, timeouts): (&Alerts, &Timeouts),
     ) -> Vec<LateStep> {
         let (state, routing) = (&self.destinations[index], self.routing(to.destination.set));
-        let running_at = if state.works() { to.running_at.min(now) } else { Timestamp::ZERO };
+        let running_at =
+            if state.health.works() { to.running_at.min(now) } else { Timestamp::ZERO };
         let ended = self.owed_ends(now, (state, running_at), to, muting, alerts);
-        let flushed_by = state.flushed_by(now, routing.longest_hold());
-        let is_repeat_due = !to.is_away && now >= state.repeated_at + REPEAT_INTERVAL;
+        let flushed_by = state.process.flushed_by(now, routing.longest_hold());
 
         let (state, mut lost, mut closed) = (&mut self.destinations[index], Vec::new(), Vec::new());
-        if is_repeat_due {
-            state.repeated_at = now;
-        }
+        let is_repeat_due = !to.is_away && state.ends.take_repeat(now, REPEAT_INTERVAL);
         for OwedEnd { slot, stored, muted_until, may_linger } in ended {
             let (progress, is_by_sender) = (state.progress(slot), self.ended.is_by_sender(stored));
-            if matches!(state.ends.get(&slot), Some(End::Flushing(it)) if it.by <= running_at) {
-                state.flushed_ends.insert(slot);
-            }
+            state.ends.note_if_flushed(slot, running_at);
 
             let mut is_due = false;
-            match (muted_until, state.ends.get_mut(&slot)) {
+            match (muted_until, state.ends.latest.get_mut(&slot)) {
                 _ if stored.origin == Origin::Switch => closed.push(stored.id),
-                (Some(until), _) => drop(state.ends.insert(slot, End::Muted { until })),
+                (Some(until), _) => drop(state.ends.latest.insert(slot, End::Muted { until })),
                 (_, Some(End::Muted { until })) => {
                     lost.extend((*until <= now).then_some(stored.id))
                 }
@@ -116,7 +112,7 @@ impl Ledger {
                 }
                 (_, None) => {
                     let ends_forwarded = is_by_sender && progress.has_accepted_firing();
-                    state.ends.insert(
+                    state.ends.latest.insert(
                         slot,
                         End::Flushing(Flush::new(now, flushed_by, stored, ends_forwarded)),
                     );
@@ -162,7 +158,7 @@ impl Ledger {
         let stale = state.stale_inhibitors(now, routing, &ended);
 
         Vec::from_iter(ended.into_iter().map(|(slot, stored)| {
-            let end = state.ends.get(&slot);
+            let end = state.ends.latest.get(&slot);
             let may_linger = end.is_none() && to.may_list && may_linger(routing, stored);
             let mutes = [Some(muting), (stored.phase == Change::Firing).then_some(&stale)];
             let mutes =
@@ -229,7 +225,7 @@ impl Ledger {
         if !repeated.is_empty() {
             let until = now + self.routing(destination.set).longest_hold().max(MIN_HOLD);
             for (slot, is_sent) in repeated {
-                self.destinations[index].on_repeat(slot, is_sent.then_some(until));
+                self.destinations[index].ends.on_repeat(slot, is_sent.then_some(until));
             }
         }
         let at = || self.destinations[index].destination.clone();
@@ -250,9 +246,9 @@ impl Ledger {
             update(state.progress_mut(slot));
             // One that is muted needs its resolve again in any case.
             if !(state.progress(slot).has_end()
-                && matches!(state.ends.get(&slot), Some(End::Muted { .. })))
+                && matches!(state.ends.latest.get(&slot), Some(End::Muted { .. })))
             {
-                state.ends.remove(&slot);
+                state.ends.latest.remove(&slot);
             }
         }
         !ids.is_empty()
@@ -274,7 +270,7 @@ impl Ledger {
             for state in &mut self.destinations {
                 if !state.is_pending(slot) && !state.keeps(slot) {
                     state.progress_mut(slot).close();
-                    state.ends.remove(&slot);
+                    state.ends.latest.remove(&slot);
                 }
             }
         }
@@ -364,7 +360,7 @@ impl DestinationState {
     ) -> Muting {
         let mut muting = Muting::default();
         for (slot, stored) in ended {
-            let is_new = !self.ends.contains_key(slot) && !self.progress(*slot).is_lost();
+            let is_new = !self.ends.latest.contains_key(slot) && !self.progress(*slot).is_lost();
             if is_new
                 && stored.phase == Change::Resolved
                 && stored.resolved_at() + RESEND_TIME < now
@@ -375,19 +371,9 @@ impl DestinationState {
         muting
     }
 
-    /// A repeat or a renewal has its outcome. If it was sent, its flush is due by `until`.
-    fn on_repeat(&mut self, slot: AlertSlot, until: Option<Timestamp>) {
-        let Some(End::Flushing(flush)) = self.ends.get_mut(&slot) else { return };
-        if flush.renewal == Renewal::Due {
-            flush.renewal = Renewal::NotNeeded;
-        } else if let Some(until) = until.filter(|_| !flush.was_repeated) {
-            (flush.until, flush.was_repeated) = (flush.until.max(until), true);
-        }
-    }
-
     /// It has restarted. Returns true if it had an alert whose incident may be open.
     pub(super) fn lose_ends(&mut self) -> bool {
-        self.ends.clear();
+        self.ends.on_restart();
         let had_any = self.progress.iter().any(|it| it.has_end());
         self.progress.iter_mut().for_each(Progress::lose);
         had_any
@@ -411,7 +397,7 @@ impl DestinationState {
         let progress = self.progress(slot);
         match stored.phase {
             Change::Resolved if progress.has_something_to_send() => Resolve::Pushed,
-            _ if !progress.is_lost() => match self.ends.get(&slot) {
+            _ if !progress.is_lost() => match self.ends.latest.get(&slot) {
                 Some(End::Flushing(Flush { renewal: Renewal::Due, .. })) => Resolve::Renewed,
                 _ => Resolve::Repeated,
             },

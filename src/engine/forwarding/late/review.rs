@@ -39,7 +39,8 @@ impl Engine {
     /// A request has failed. After tocsin's restart, only this record tells it of the outage.
     pub(in crate::engine) fn doubt_firings(&mut self, now: Timestamp, at: &Destination) {
         let state = self.ledger.index_of(at).map(|index| &self.ledger.destinations[index]);
-        let step = state.and_then(|it| Some(it.doubt_since(it.down_since(now)?, &self.alerts)));
+        let step =
+            state.and_then(|it| Some(it.doubt_since(it.health.down_since(now)?, &self.alerts)));
         self.record_late(now, Vec::from_iter(step));
     }
 
@@ -49,8 +50,9 @@ impl Engine {
         self.ledger.destinations[index].set_dispatches_at(now, to.dispatches_at);
         self.ledger.review_earlier_resolves(now, index, &self.alerts);
         // Until it accepts a request and serves its status, its configuration may be unknown.
-        let is_known =
-            !to.is_away && !to.is_unidentified && !self.ledger.destinations[index].is_failing;
+        let is_known = !to.is_away
+            && !to.is_unidentified
+            && !self.ledger.destinations[index].health.is_failing();
 
         // A replay fires the timers before it applies a record.
         self.poll(now);
@@ -60,7 +62,7 @@ impl Engine {
             let restarted = self.ledger.restart_holds(now, index, &self.alerts);
             self.record_late(now, Vec::from_iter(restarted));
             let direct = self.ledger.review_direct(index, now, &self.alerts);
-            self.ledger.destinations[index].delivered_directly.clear();
+            self.ledger.destinations[index].process.delivered_directly.clear();
             self.record_late(now, direct.into());
             let seen = self.ledger.finish_seen(index, to.running_at.min(now), &self.alerts);
             self.record_late(now, vec![seen]);
@@ -81,10 +83,10 @@ impl Engine {
 impl DestinationState {
     /// If the start delay turns out longer, the holds begin again, as they do after an outage.
     fn set_dispatches_at(&mut self, now: Timestamp, at: Timestamp) {
-        if (now..at).contains(&self.dispatches_at) {
-            self.outage_since.get_or_insert(now);
+        if (now..at).contains(&self.process.dispatches_at) {
+            self.health.note_outage(now);
         }
-        self.dispatches_at = at;
+        self.process.dispatches_at = at;
     }
 }
 
@@ -118,7 +120,7 @@ impl Ledger {
                 }
             };
 
-            let latest = state.flushed_by(now, hold.length());
+            let latest = state.process.flushed_by(now, hold.length());
             let holding = |until: Timestamp| Exposure::Holding { until: until.min(latest), hold };
             changed
                 .push((stored.id, unseen.exposure.until().map_or(Exposure::Owed(hold), holding)));
@@ -167,7 +169,7 @@ impl Ledger {
         let goes_first = |target_fired_at: Timestamp| {
             unseen.exposure == Exposure::Unsent
                 && (state.progress(slot).is_lost() || target_fired_at >= unseen.fired_at)
-                && now < state.failed_at.max(end) + REFILL_TIME + timers.hold
+                && now < state.health.failed_at().max(end) + REFILL_TIME + timers.hold
         };
         match targets {
             // Its rule may be pending. If it timed out again before the next push, its incident would close.
@@ -192,8 +194,8 @@ impl Ledger {
                 };
                 let Some(stored) = alerts.at(slot) else { continue };
                 let ended_at = self.end_of(now, slot, stored).unwrap_or(now);
-                let shown_at = ended_at.max(state.late_at).max(state.failed_at);
-                let limit = state.flushed_by(shown_at, hold * MAX_CHAINED_HOLDS);
+                let shown_at = ended_at.max(state.late_at).max(state.health.failed_at());
+                let limit = state.process.flushed_by(shown_at, hold * MAX_CHAINED_HOLDS);
                 muting.add(routing, &stored.alert.labels, until.max(now).min(limit) + RESOLVE_TIME);
             }
             for (stored, timeout) in state.overstaying(now, alerts) {
@@ -205,7 +207,7 @@ impl Ledger {
         // That loses no page while a peer works.
         let has_hold = |it: &DestinationState| it.gate.reasons(now).next().is_some();
         let is_shut = has_hold(own)
-            && self.of_entry(own.destination.set).all(|it| it.is_failing || has_hold(it));
+            && self.of_entry(own.destination.set).all(|it| it.health.is_failing() || has_hold(it));
         let gated = alerts.slots().take_while(|_| is_shut);
         let gated = gated.filter(|(slot, _)| {
             let progress = own.progress(*slot);

@@ -81,7 +81,8 @@ impl Ledger {
     /// The firing's states at this Alertmanager, and at those of its entry that work.
     fn exposures(&self, index: usize, slot: AlertSlot) -> impl Iterator<Item = Exposure> {
         let own = &self.destinations[index].destination;
-        let working = self.of_entry(own.set).filter(move |it| it.works() || it.destination == *own);
+        let working =
+            self.of_entry(own.set).filter(move |it| it.health.works() || it.destination == *own);
         working.filter_map(move |state| state.exposure(slot))
     }
 
@@ -100,10 +101,12 @@ impl Ledger {
         let unseen = *self.destinations[index].unseen.get(&slot)?;
         let end = self.end_of(now, slot, stored)?;
         let entry = self.of_entry(self.destinations[index].destination.set);
-        let mut working = entry.filter(|it| it.works());
+        let mut working = entry.filter(|it| it.health.works());
         let is_seen = working.any(|state| match state.exposure(slot) {
             // Its resolve's status shows a restart. A late copy would undo a direct sender's resolve.
-            Some(Exposure::Delayed { until }) => until <= end && !state.is_blind,
+            Some(Exposure::Delayed { until }) => {
+                until <= end && !state.process.is_restart_undetectable()
+            }
             exposure => exposure.is_some_and(Exposure::is_on_time),
         });
         (!is_seen).then_some((unseen, end))
@@ -121,7 +124,8 @@ impl Ledger {
         let state = &self.destinations[index];
         let routing = self.routing(state.destination.set);
         if routing.plan.is_none() {
-            return !state.is_failing && state.is_prompt(now, firing.start, Duration::ZERO);
+            return !state.health.is_failing()
+                && state.is_prompt(now, firing.start, Duration::ZERO);
         }
         routing
             .timers(&stored.alert.labels)
@@ -149,7 +153,7 @@ impl Ledger {
         };
 
         let until = self.exposures(index, slot).filter_map(Exposure::until).min();
-        let until = until.unwrap_or_else(|| state.flushed_by(now, hold.length()));
+        let until = until.unwrap_or_else(|| state.process.flushed_by(now, hold.length()));
         let is_shown = exposure.until().is_some();
         let is_unsent = !is_shown || state.progress(slot).is_unsent();
         let is_due = match stored.phase {
@@ -181,7 +185,7 @@ impl Ledger {
         // Alone in its group at a restarted Alertmanager, it would close that incident when it ends.
         let would_be_alone = || {
             !is_shown
-                && now < state.refilled_at + RESEND_TIME
+                && now < state.process.refilled_at + RESEND_TIME
                 && state.gate.has(GateReason::Restart, now)
                 && self.lacks_group(index, stored)
         };
@@ -242,7 +246,7 @@ impl Ledger {
             state.overstaying(now, alerts).any(|it| routing.is_inhibitor(&it.0.alert.labels));
         let unseen = state.unseen.iter().filter(|(_, it)| !it.exposure.is_on_time());
         let earlier =
-            state.earlier_resolves.values().any(|it| it.is_active()).then_some(CHECK_INTERVAL);
+            state.ends.earlier.values().any(|it| it.is_active()).then_some(CHECK_INTERVAL);
         unseen.filter_map(next).chain(mutes.then_some(REVIEW_INTERVAL)).chain(earlier).min()
     }
 }

@@ -83,7 +83,7 @@ impl Ledger {
         let Some(index) = self.index_of(destination) else { return };
         let state = &mut self.destinations[index];
         // The Alertmanager's clock may be ahead.
-        state.gate.on_new_process(started_at.min(now), state.failed_at);
+        state.gate.on_new_process(started_at.min(now), state.health.failed_at());
     }
 
     /// Returns true if the resolve is no news, and could close another sender's incident.

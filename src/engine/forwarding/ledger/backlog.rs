@@ -90,7 +90,7 @@ impl Ledger {
     ) -> bool {
         let (state, pushed_at) = (&self.destinations[index], stored.alert.updated_at);
         let was_sent = state.progress(slot).has_accepted_firing() || state.has_accepted(slot);
-        let is_resent = was_sent && pushed_at < state.refilled_at;
+        let is_resent = was_sent && pushed_at < state.process.refilled_at;
         is_resent || pushed_at < works_since || now.since(pushed_at) > MAX_QUEUE_TIME
     }
 

@@ -238,8 +238,7 @@ fn merged<'a>(
             }
         }
         state.late_at = state.late_at.max(old.late_at);
-        state.is_failing |= old.is_failing || old.outage_since.is_some();
-        state.failed_at = state.failed_at.max(old.failed_at);
+        state.health.inherit(&old.health);
     }
     state.recount();
     state

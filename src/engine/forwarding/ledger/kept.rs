@@ -43,7 +43,7 @@ impl DestinationState {
 
     fn set_kept(&mut self, slot: AlertSlot, kept: Kept) {
         if let Kept::Until(timeout) = kept {
-            self.next_timeout = self.next_timeout.min(timeout);
+            self.process.next_timeout = self.process.next_timeout.min(timeout);
         }
         self.kept.insert(slot, kept);
     }
@@ -94,7 +94,8 @@ impl Ledger {
     ) -> Option<Timestamp> {
         let state = &self.destinations[index];
         let set = state.destination.set;
-        let is_resent = state.is_blind && matches!(state.kept.get(&slot), Some(Kept::Until(_)));
+        let is_resent = state.process.is_restart_undetectable()
+            && matches!(state.kept.get(&slot), Some(Kept::Until(_)));
         (is_resent || self.has_newest(set, slot))
             .then(|| self.timeouts(set, slot).fold(stored.end(Audience::Sender), Ord::max))
     }
@@ -179,12 +180,12 @@ impl Ledger {
     ) -> bool {
         let Some(index) = self.index_of(destination) else { return false };
         let state = &mut self.destinations[index];
-        if now < state.next_timeout {
+        if now < state.process.next_timeout {
             return false;
         }
 
         let mut done = Vec::new();
-        state.next_timeout = Timestamp::MAX;
+        state.process.next_timeout = Timestamp::MAX;
         for (&slot, kept) in &state.kept {
             match *kept {
                 Kept::Until(timeout) if timeout <= now => {
@@ -195,7 +196,9 @@ impl Ledger {
                         matches!(exposure, Some(Exposure::Delayed { until }) if until > timeout),
                     ));
                 }
-                Kept::Until(timeout) => state.next_timeout = state.next_timeout.min(timeout),
+                Kept::Until(timeout) => {
+                    state.process.next_timeout = state.process.next_timeout.min(timeout)
+                }
                 Kept::Unsent => {}
             }
         }

@@ -33,9 +33,11 @@ mod awaited;
 mod backlog;
 mod discovery;
 pub(super) mod gate;
+pub(super) mod health;
 mod kept;
 pub(crate) mod lost_events;
 mod passage;
+pub(super) mod process;
 pub(crate) mod progress;
 pub(crate) mod recipient;
 mod refill;
@@ -49,10 +51,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::health::Health;
 use self::lost_events::{Loss, LostEvents};
 use self::progress::Progress;
 use self::removed::Removed;
-use self::state::{DestinationState, Kept, MAX_QUEUE_TIME};
+use self::state::DestinationState;
 use self::unnoticed::Unnoticed;
 use super::late::ended::Ended;
 use super::late::only_paths::OnlyPaths;
@@ -70,8 +73,6 @@ use crate::model::{
 
 /// How long after a resolve the request that carried the firing may still succeed.
 const LATE_RESPONSE_WINDOW: Duration = Duration::from_secs(60);
-/// An Alertmanager that has had no request for this long was missing from discovery.
-const MAX_PROBE_GAP: Duration = Duration::from_mins(2);
 
 /// A change and its outcome, as the journal records them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -161,13 +162,13 @@ impl Ledger {
 
     pub(in crate::engine) fn set_routing(&mut self, of: &Destination, routing: Arc<Routing>) {
         if let Some(index) = self.index_of(of) {
-            self.destinations[index].routing = Some(routing);
+            self.destinations[index].process.routing = Some(routing);
         }
     }
 
     /// An entry's Alertmanagers usually have one configuration.
     pub(super) fn routing(&self, set: [u8; 16]) -> &Routing {
-        let known = self.of_entry(set).filter_map(|state| state.routing.as_deref());
+        let known = self.of_entry(set).filter_map(|state| state.process.routing.as_deref());
         known.min_by_key(|routing| routing.plan.is_none()).unwrap_or(Routing::UNKNOWN)
     }
 
@@ -298,20 +299,8 @@ impl Ledger {
         accepted: bool,
     ) {
         let Some(index) = self.index_of(to) else { return };
-        let state = &mut self.destinations[index];
-        if accepted {
-            let limit = if state.is_failing { MAX_QUEUE_TIME } else { MAX_PROBE_GAP };
-            if state.is_failing && !state.has_answered {
-                // The outage may have begun before tocsin's restart, or before its entry was edited.
-                state.outage_since = Some(Timestamp::ZERO);
-            } else if !state.answered_at.is_zero() && now.since(state.answered_at) > limit {
-                state.outage_since.get_or_insert(state.answered_at);
-            }
-            (state.answered_at, state.has_answered) = (now, true);
-        } else {
-            state.failed_at = now;
-        }
-        state.is_failing = !accepted;
+        let health = &mut self.destinations[index].health;
+        if accepted { health.on_accepted(now) } else { health.on_failed(now) }
     }
 
     /// Records for the backup that no destination has accepted an alert's latest push.
@@ -504,40 +493,21 @@ impl Ledger {
         self.ended.set_clock_back(by);
         self.only_paths.set_clock_back(by);
         self.tracks_since = self.tracks_since.map(|since| since - by);
-        for state in &mut self.destinations {
-            for unseen in state.unseen.values_mut() {
-                unseen.fired_at = unseen.fired_at - by;
-                unseen.exposure.set_clock_back(by);
-            }
-            for kept in state.kept.values_mut() {
-                if let Kept::Until(timeout) = kept {
-                    *timeout = *timeout - by;
-                }
-            }
-            state.ends.values_mut().for_each(|it| it.set_clock_back(by));
-            state.earlier_resolves.values_mut().for_each(|it| it.set_clock_back(by));
-            (state.late_at, state.failed_at) = (state.late_at - by, state.failed_at - by);
-            state.held_groups.values_mut().for_each(|at| *at = *at - by);
-            (state.next_timeout, state.repeated_at) = (Timestamp::ZERO, Timestamp::ZERO);
-            state.resent_at = Timestamp::ZERO;
-            state.dispatches_at = state.dispatches_at - by;
-            state.answered_at = state.answered_at - by;
-            state.outage_since = state.outage_since.map(|since| since - by);
-            state.refilled_at = state.refilled_at - by;
-            state.gate.set_clock_back(by);
-        }
+        self.destinations.iter_mut().for_each(|state| state.set_clock_back(by));
     }
 
     /// Called at startup. Resends are no longer due, and what began in the downtime is not on time.
     pub(in crate::engine) fn end_downtime(&mut self, now: Timestamp) {
         self.all_progress().for_each(Progress::clear_unsent);
         for state in &mut self.destinations {
+            state.health = Health::at_startup(now);
+
             // A delayed firing whose hold has run out unconfirmed may have spent it in an outage.
             let is_overdue =
                 |it: &Unseen| matches!(it.exposure, Exposure::Delayed { until } if until <= now);
-            state.outage_since = state.unseen.values().any(is_overdue).then_some(Timestamp::ZERO);
-            (state.is_failing, state.has_answered) = (false, false);
-            (state.failed_at, state.answered_at) = (now - Duration::from_nanos(1), now);
+            if state.unseen.values().any(is_overdue) {
+                state.health.note_outage(Timestamp::ZERO);
+            }
         }
     }
 
@@ -562,9 +532,7 @@ impl Ledger {
         for state in &mut self.destinations {
             state.unseen.remove(&slot);
             state.kept.remove(&slot);
-            state.ends.remove(&slot);
-            state.earlier_resolves.remove(&slot);
-            state.flushed_ends.remove(&slot);
+            state.ends.forget(slot);
         }
         self.close_firing(now, alerts, slot, outcome);
         self.close_resolve(slot, outcome);

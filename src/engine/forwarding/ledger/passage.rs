@@ -45,7 +45,7 @@ impl Passage<'_> {
     fn mutes_too_long(&self, slot: AlertSlot, resolve: &StoredAlert) -> bool {
         let state = &self.ledger.destinations[self.index];
         let set = state.destination.set;
-        state.is_failing
+        state.health.is_failing()
             && self.now >= resolve.resolved_at() + MAX_HOLD
             && self.ledger.routing(set).is_inhibitor(&resolve.alert.labels)
             && !self.ledger.of_entry(set).any(|it| it.has_accepted(slot))

@@ -17,38 +17,95 @@
 //! | Lost | It is open, and the Alertmanager restarts or its end is moved earlier | Its latest state is delivered |
 //! | Resolve due | A review repeats, resends or invents its resolve | The forwarder reports that, it is pushed, or tocsin restarts |
 //!
-//! Snapshots store the low byte, which lacks Unsent, Awaited and Resolve due.
+//! Snapshots store all of them but Unsent, Awaited and Resolve due.
+
+use std::marker::PhantomData;
 
 use crate::model::Change;
 
-const FIRING_PENDING: u16 = 1;
-const RESOLVE_PENDING: u16 = 2;
-const CHANGE_ACCEPTED: u16 = 4;
-const FIRING_ACCEPTED: u16 = 8;
-const OPEN: u16 = 16;
-const LOST: u16 = 32;
-const PUSH_UNACCEPTED: u16 = 64;
-const SKIPPED: u16 = 128;
-const UNSENT: u16 = 256;
-const AWAITED: u16 = 512;
-const RESOLVE_DUE: u16 = 1024;
-
-const PENDING: u16 = FIRING_PENDING | RESOLVE_PENDING;
-
 /// With the default value, the Alertmanager has nothing of the alert, and is due nothing.
+///
+/// There is one for each alert at each Alertmanager, so it is packed into two bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Progress(u16);
+pub(crate) struct Progress {
+    stored: Flags<Stored>,
+    sending: Flags<Sending>,
+}
 
-fn pending_bit(change: Change) -> u16 {
+/// The values are part of the journal format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stored {
+    FiringPending = 1,
+    ResolvePending = 2,
+    ChangeAccepted = 4,
+    FiringAccepted = 8,
+    Open = 16,
+    Lost = 32,
+    PushUnaccepted = 64,
+    Skipped = 128,
+}
+
+/// What the running tocsin is about to send.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Sending {
+    Unsent = 1,
+    Awaited = 2,
+    ResolveDue = 4,
+}
+
+trait Flag: Copy {
+    fn bit(self) -> u8;
+}
+
+impl Flag for Stored {
+    fn bit(self) -> u8 {
+        self as u8
+    }
+}
+
+impl Flag for Sending {
+    fn bit(self) -> u8 {
+        self as u8
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Flags<F>(u8, PhantomData<F>);
+
+impl<F> Default for Flags<F> {
+    fn default() -> Self {
+        Self(0, PhantomData)
+    }
+}
+
+impl<F: Flag> Flags<F> {
+    fn has(self, flag: F) -> bool {
+        self.0 & flag.bit() != 0
+    }
+
+    fn set(&mut self, flag: F, is_on: bool) {
+        self.0 = if is_on { self.0 | flag.bit() } else { self.0 & !flag.bit() };
+    }
+
+    fn retain(&mut self, flags: &[F]) {
+        self.0 &= flags.iter().fold(0, |bits, flag| bits | flag.bit());
+    }
+
+    fn union(self, other: Self) -> Self {
+        Self(self.0 | other.0, PhantomData)
+    }
+}
+
+fn pending(change: Change) -> Stored {
     match change {
-        Change::Firing => FIRING_PENDING,
-        Change::Resolved => RESOLVE_PENDING,
+        Change::Firing => Stored::FiringPending,
+        Change::Resolved => Stored::ResolvePending,
     }
 }
 
 impl Progress {
     pub(crate) fn from_stored(byte: u8) -> Self {
-        Self(byte.into())
+        Self { stored: Flags(byte, PhantomData), ..Self::default() }
     }
 
     /// What survives a restart of tocsin.
@@ -57,80 +114,69 @@ impl Progress {
     }
 
     pub(crate) fn to_stored(self) -> u8 {
-        self.0.to_le_bytes()[0]
+        self.stored.0
     }
 
-    fn has_any(self, bits: u16) -> bool {
-        self.0 & bits != 0
+    /// The alert was pushed. Without a `change`, the push is a resend.
+    pub(super) fn on_push(&mut self, change: Option<Change>) {
+        use Stored::{FiringAccepted, FiringPending, Lost, Open};
+        match change {
+            None => self.set_resolve_due(false),
+            Some(Change::Firing) => {
+                self.stored.retain(&[Lost]);
+                self.sending.retain(&[Sending::Awaited]);
+            }
+            Some(Change::Resolved) => {
+                self.stored.retain(&[FiringPending, FiringAccepted, Open, Lost]);
+                self.sending = Flags::default();
+            }
+        }
+        self.mark_unsent();
     }
 
-    fn set(&mut self, bits: u16, is_on: bool) {
-        self.0 = if is_on { self.0 | bits } else { self.0 & !bits };
+    /// All that holds for either.
+    pub(super) fn merged(self, other: Self) -> Self {
+        Self { stored: self.stored.union(other.stored), sending: self.sending.union(other.sending) }
     }
+}
 
+/// The changes: which are pending, and which the Alertmanager has accepted.
+impl Progress {
     pub(crate) fn is_pending(self, change: Change) -> bool {
-        self.has_any(pending_bit(change))
+        self.stored.has(pending(change))
     }
 
     pub(crate) fn has_pending_change(self) -> bool {
-        self.has_any(PENDING)
+        self.is_pending(Change::Firing) || self.is_pending(Change::Resolved)
     }
 
     pub(super) fn count_pending(self) -> u64 {
-        u64::from((self.0 & PENDING).count_ones())
+        u64::from(self.is_pending(Change::Firing)) + u64::from(self.is_pending(Change::Resolved))
     }
 
     /// This stays true when the alert resolves.
     pub(crate) fn has_accepted_firing(self) -> bool {
-        self.has_any(FIRING_ACCEPTED)
+        self.stored.has(Stored::FiringAccepted)
     }
 
     pub(crate) fn has_accepted_change(self) -> bool {
-        self.has_any(CHANGE_ACCEPTED)
-    }
-
-    /// Returns true if it has accepted the latest change, and no resend waits.
-    pub(super) fn has_latest_state(self) -> bool {
-        self.has_accepted_change() && !self.has_any(UNSENT)
+        self.stored.has(Stored::ChangeAccepted)
     }
 
     /// For the backup: returns true if it has accepted a firing alert's latest push, even if that
     /// was a resend. A skipped one counts too.
     pub(super) fn has_latest_push(self) -> bool {
-        self.has_any(FIRING_ACCEPTED | SKIPPED) && !self.has_any(PUSH_UNACCEPTED)
-    }
-
-    /// Returns true if there is a push to pass on, or a change to retry.
-    pub(in crate::engine::forwarding) fn has_something_to_send(self) -> bool {
-        self.has_any(UNSENT) || (self.has_pending_change() && !self.is_skipped())
-    }
-
-    pub(in crate::engine::forwarding) fn is_unsent(self) -> bool {
-        self.has_any(UNSENT)
-    }
-
-    /// Returns true if resolves wait for this firing alert.
-    pub(super) fn is_awaited(self) -> bool {
-        self.has_any(AWAITED)
+        (self.has_accepted_firing() || self.is_skipped())
+            && !self.stored.has(Stored::PushUnaccepted)
     }
 
     pub(crate) fn is_skipped(self) -> bool {
-        self.has_any(SKIPPED)
+        self.stored.has(Stored::Skipped)
     }
 
-    /// The alert was pushed. Without a `change`, the push is a resend.
-    pub(super) fn on_push(&mut self, change: Option<Change>) {
-        let remaining = match change {
-            None => self.0 & !RESOLVE_DUE,
-            Some(Change::Firing) => self.0 & (AWAITED | LOST),
-            Some(Change::Resolved) => self.0 & (FIRING_PENDING | FIRING_ACCEPTED | OPEN | LOST),
-        };
-        self.0 = remaining | UNSENT;
-    }
-
-    /// The caller keeps the destination's balance.
+    /// The caller updates the destination's balance.
     pub(crate) fn set_pending(&mut self, change: Change, is_pending: bool) {
-        self.set(pending_bit(change), is_pending);
+        self.stored.set(pending(change), is_pending);
         if is_pending && change == Change::Firing {
             self.open();
         }
@@ -138,52 +184,39 @@ impl Progress {
 
     pub(crate) fn on_delivered(&mut self, change: Change) {
         if change == Change::Firing {
-            self.set(FIRING_ACCEPTED | OPEN, true);
+            self.stored.set(Stored::FiringAccepted, true);
+            self.open();
         }
         // A firing is not the latest change while its resolve is pending.
         if !self.is_pending(Change::Resolved) {
-            self.set(CHANGE_ACCEPTED, true);
+            self.stored.set(Stored::ChangeAccepted, true);
         }
     }
 
     /// The Alertmanager has rejected the latest change, or may have lost it.
     pub(crate) fn withdraw_acceptance(&mut self) {
-        self.set(CHANGE_ACCEPTED, false);
-    }
-
-    pub(in crate::engine::forwarding) fn mark_unsent(&mut self) {
-        self.set(UNSENT, true);
-    }
-
-    pub(super) fn clear_unsent(&mut self) {
-        self.set(UNSENT, false);
-    }
-
-    pub(super) fn set_awaited(&mut self, is_awaited: bool) {
-        self.set(AWAITED, is_awaited);
+        self.stored.set(Stored::ChangeAccepted, false);
     }
 
     /// The pending firing is not retried, and goes out with the next push.
     pub(super) fn skip(&mut self) {
-        self.set(SKIPPED, true);
+        self.stored.set(Stored::Skipped, true);
     }
 
     pub(super) fn set_push_accepted(&mut self, is_accepted: bool) {
-        self.set(PUSH_UNACCEPTED, !is_accepted);
+        self.stored.set(Stored::PushUnaccepted, !is_accepted);
     }
+}
 
-    /// All that holds for either.
-    pub(super) fn merged(self, other: Self) -> Self {
-        Self(self.0 | other.0)
-    }
-
-    /// Returns true if its incident may be open.
+/// The incident at the pager.
+impl Progress {
+    /// Returns true if the incident may be open.
     pub(crate) fn is_open(self) -> bool {
-        self.has_any(OPEN)
+        self.stored.has(Stored::Open)
     }
 
     pub(crate) fn is_lost(self) -> bool {
-        self.has_any(LOST)
+        self.stored.has(Stored::Lost)
     }
 
     /// Returns true if the incident may be open, and the Alertmanager knows when it ends.
@@ -192,26 +225,61 @@ impl Progress {
     }
 
     pub(crate) fn open(&mut self) {
-        self.set(OPEN, true);
+        self.stored.set(Stored::Open, true);
     }
 
     pub(crate) fn lose(&mut self) {
-        self.set(LOST, self.is_open());
+        self.stored.set(Stored::Lost, self.is_open());
     }
 
     pub(crate) fn regain(&mut self) {
-        self.set(LOST, false);
+        self.stored.set(Stored::Lost, false);
     }
 
     pub(crate) fn close(&mut self) {
-        self.set(OPEN | LOST, false);
+        self.stored.set(Stored::Open, false);
+        self.stored.set(Stored::Lost, false);
+    }
+}
+
+/// What is to be sent next.
+impl Progress {
+    /// Returns true if it has accepted the latest change, and no resend waits.
+    pub(super) fn has_latest_state(self) -> bool {
+        self.has_accepted_change() && !self.is_unsent()
+    }
+
+    /// Returns true if there is a push to pass on, or a change to retry.
+    pub(in crate::engine::forwarding) fn has_something_to_send(self) -> bool {
+        self.is_unsent() || (self.has_pending_change() && !self.is_skipped())
+    }
+
+    pub(in crate::engine::forwarding) fn is_unsent(self) -> bool {
+        self.sending.has(Sending::Unsent)
+    }
+
+    pub(in crate::engine::forwarding) fn mark_unsent(&mut self) {
+        self.sending.set(Sending::Unsent, true);
+    }
+
+    pub(super) fn clear_unsent(&mut self) {
+        self.sending.set(Sending::Unsent, false);
+    }
+
+    /// Returns true if resolves wait for this firing alert.
+    pub(super) fn is_awaited(self) -> bool {
+        self.sending.has(Sending::Awaited)
+    }
+
+    pub(super) fn set_awaited(&mut self, is_awaited: bool) {
+        self.sending.set(Sending::Awaited, is_awaited);
     }
 
     pub(crate) fn is_resolve_due(self) -> bool {
-        self.has_any(RESOLVE_DUE)
+        self.sending.has(Sending::ResolveDue)
     }
 
     pub(crate) fn set_resolve_due(&mut self, is_due: bool) {
-        self.set(RESOLVE_DUE, is_due);
+        self.sending.set(Sending::ResolveDue, is_due);
     }
 }

@@ -92,7 +92,7 @@ impl Ledger {
             }
         }
 
-        self.destinations[index].refilled_at = now;
+        self.destinations[index].process.refilled_at = now;
         if has_lost_firing {
             self.destinations[index].gate.on_lost_firings(now);
         }

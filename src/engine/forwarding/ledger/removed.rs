@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::Ledger;
+use super::process::Discovery;
 use super::state::DestinationState;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
 use crate::engine::store::ends::Audience;
@@ -73,7 +74,7 @@ impl Ledger {
         let Some(index) = self.index_of(new).filter(|_| !removed.is_empty()) else { return };
 
         let state = &mut self.destinations[index];
-        state.is_relisted = true;
+        state.process.discovery = Discovery::Relisted;
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.is_event()) {
             let had_firing = removed.iter().any(|it| it.events.contains_key(&stored.id));
             if had_firing {
@@ -99,8 +100,8 @@ impl Ledger {
 
     /// Returns true once for an Alertmanager that is listed again.
     pub(in crate::engine) fn take_relisted(&mut self, destination: &Destination) -> bool {
-        let index = self.index_of(destination);
-        index.is_some_and(|index| std::mem::take(&mut self.destinations[index].is_relisted))
+        let Some(index) = self.index_of(destination) else { return false };
+        std::mem::take(&mut self.destinations[index].process.discovery) == Discovery::Relisted
     }
 
     /// The removed Alertmanagers that run and have events, each with the resolves that are due.

@@ -1,17 +1,16 @@
 //! One destination's progress with each alert, and its balance.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::gate::Gate;
+use super::health::Health;
+use super::process::Process;
 use super::progress::Progress;
-use crate::engine::forwarding::late::ends::EarlierResolve;
-use crate::engine::forwarding::late::ends::End;
+use crate::engine::forwarding::late::ends::Ends;
 use crate::engine::forwarding::late::state::Unseen;
-use crate::engine::forwarding::routing::{GroupKey, Routing};
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Timestamp};
 
@@ -28,47 +27,21 @@ pub(crate) enum Kept {
 /// One destination's part of the ledger.
 #[derive(Debug, Clone)]
 pub(crate) struct DestinationState {
+    // Snapshots store these.
     pub(crate) destination: Destination,
     pub(crate) balance: Balance,
     /// By slot.
     pub(in crate::engine::forwarding) progress: Vec<Progress>,
     pub(crate) unseen: BTreeMap<AlertSlot, Unseen>,
     pub(crate) kept: BTreeMap<AlertSlot, Kept>,
-    /// The unseen firings that Prometheus has delivered while tocsin could not. Not durable.
-    pub(in crate::engine::forwarding) delivered_directly: BTreeSet<AlertSlot>,
-    /// The ends that it has, and may not have flushed or saved. Not durable.
-    pub(in crate::engine::forwarding) ends: BTreeMap<AlertSlot, End>,
-    /// Those of them whose alerts fire again. Not durable.
-    pub(in crate::engine::forwarding) earlier_resolves: BTreeMap<AlertSlot, EarlierResolve>,
-    /// The alerts whose end some process has flushed. Not durable.
-    pub(in crate::engine::forwarding) flushed_ends: BTreeSet<AlertSlot>,
-    /// When their resolves were last repeated. Not durable.
-    pub(in crate::engine::forwarding) repeated_at: Timestamp,
-    /// When its process has certainly begun to flush. Not durable.
-    pub(in crate::engine::forwarding) dispatches_at: Timestamp,
     /// When it last accepted a firing that had ended.
     pub(crate) late_at: Timestamp,
-    /// The groups in which a delayed firing was kept beyond its end, and since when. Not durable.
-    pub(in crate::engine::forwarding) held_groups: BTreeMap<GroupKey, Timestamp>,
-    /// No kept event times out there before this time. Not durable.
-    pub(super) next_timeout: Timestamp,
-    /// Whether its last request has failed, when one last did, and when one last succeeded. Not durable.
-    pub(in crate::engine::forwarding) is_failing: bool,
-    pub(in crate::engine::forwarding) failed_at: Timestamp,
-    pub(super) answered_at: Timestamp,
-    /// Whether it has accepted a request since tocsin's startup. Not durable.
-    pub(super) has_answered: bool,
-    /// Whether it accepts pushes without a status, and when its events were last resent. Not durable.
-    pub(in crate::engine::forwarding) is_blind: bool,
-    pub(in crate::engine::forwarding) resent_at: Timestamp,
-    /// Its last success before an outage that has not been reviewed yet. Not durable.
-    pub(in crate::engine::forwarding) outage_since: Option<Timestamp>,
-    /// When it was last found to have restarted. Not durable.
-    pub(in crate::engine::forwarding) refilled_at: Timestamp,
-    /// Whether it has yet to be refilled after it was listed again. Not durable.
-    pub(super) is_relisted: bool,
+
+    // These begin empty at each startup of tocsin.
+    pub(in crate::engine::forwarding) health: Health,
+    pub(in crate::engine::forwarding) process: Process,
+    pub(in crate::engine::forwarding) ends: Ends,
     pub(in crate::engine::forwarding) gate: Gate,
-    pub(super) routing: Option<Arc<Routing>>,
 }
 
 impl DestinationState {
@@ -78,27 +51,12 @@ impl DestinationState {
             balance,
             progress: Vec::new(),
             unseen: BTreeMap::new(),
-            late_at: Timestamp::ZERO,
-            held_groups: BTreeMap::new(),
             kept: BTreeMap::new(),
-            delivered_directly: BTreeSet::new(),
-            ends: BTreeMap::new(),
-            earlier_resolves: BTreeMap::new(),
-            flushed_ends: BTreeSet::new(),
-            repeated_at: Timestamp::ZERO,
-            dispatches_at: Timestamp::ZERO,
-            next_timeout: Timestamp::ZERO,
-            is_failing: false,
-            failed_at: Timestamp::ZERO,
-            answered_at: Timestamp::ZERO,
-            has_answered: false,
-            is_blind: false,
-            resent_at: Timestamp::ZERO,
-            outage_since: None,
-            refilled_at: Timestamp::ZERO,
-            is_relisted: false,
+            late_at: Timestamp::ZERO,
+            health: Health::default(),
+            process: Process::default(),
+            ends: Ends::default(),
             gate: Gate::default(),
-            routing: None,
         }
     }
 
@@ -133,12 +91,6 @@ impl DestinationState {
         (0..).zip(all).filter(|(_, it)| it.is_pending(Change::Firing)).map(|(slot, _)| slot)
     }
 
-    /// When its present outage began.
-    pub(in crate::engine::forwarding) fn down_since(&self, now: Timestamp) -> Option<Timestamp> {
-        (self.is_failing && now.since(self.answered_at) > MAX_QUEUE_TIME)
-            .then_some(self.answered_at)
-    }
-
     /// Returns true if a firing that it accepts `now` is on time.
     pub(in crate::engine::forwarding) fn is_prompt(
         &self,
@@ -148,7 +100,7 @@ impl DestinationState {
     ) -> bool {
         // The clock may have been set back while tocsin was down.
         (fired_at..=fired_at + MAX_QUEUE_TIME).contains(&now)
-            && self.failed_at < fired_at
+            && self.health.failed_at() < fired_at
             && self.late_at + hold * 2 <= now
     }
 
@@ -172,7 +124,7 @@ impl DestinationState {
     pub(crate) fn accept(&mut self, slot: AlertSlot, change: Option<Change>) {
         self.progress_mut(slot).on_push(change);
         if let Some(change) = change {
-            self.ends.remove(&slot);
+            self.ends.latest.remove(&slot);
             self.add_pending(slot, change);
         }
     }
@@ -206,6 +158,24 @@ impl DestinationState {
             self.progress_mut(slot).on_delivered(change);
         }
         true
+    }
+
+    pub(super) fn set_clock_back(&mut self, by: Duration) {
+        for unseen in self.unseen.values_mut() {
+            unseen.fired_at = unseen.fired_at - by;
+            unseen.exposure.set_clock_back(by);
+        }
+        for kept in self.kept.values_mut() {
+            if let Kept::Until(timeout) = kept {
+                *timeout = *timeout - by;
+            }
+        }
+        self.late_at = self.late_at - by;
+
+        self.health.set_clock_back(by);
+        self.process.set_clock_back(by);
+        self.ends.set_clock_back(by);
+        self.gate.set_clock_back(by);
     }
 
     /// Ends all pending changes with `outcome` and returns the final balance.

@@ -30,7 +30,9 @@ impl Ledger {
     ) -> Option<Held> {
         // A status without routes is cheap, and shows no timers.
         let age = now.since(to.status_read_at);
-        if age >= MAX_WAIT || state.is_failing || self.routing(state.destination.set).plan.is_none()
+        if age >= MAX_WAIT
+            || state.health.is_failing()
+            || self.routing(state.destination.set).plan.is_none()
         {
             return None;
         }
