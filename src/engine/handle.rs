@@ -120,7 +120,7 @@ impl Engine {
             }
             Input::Attempted { destination, accepted } => {
                 let changed = self.note_attempt(now, &destination, accepted);
-                self.doubt_firings(now, &destination);
+                self.delay_firings(now, &destination);
                 changed.then(|| record::attempted(now, &destination, accepted))
             }
             Input::Restarted { destination, started_at } => {

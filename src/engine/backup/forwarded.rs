@@ -147,7 +147,7 @@ impl Engine {
                 && let Some(stored) = self.alerts.at(slot)
             {
                 let labels = stored.alert.labels.clone();
-                let may_be_late = self.ledger.may_owe(self.polled_at, slot, stored);
+                let may_be_late = self.ledger.may_deliver_late(self.polled_at, slot, stored);
                 let is_reported_early = may_be_late
                     && self.has_backup()
                     && self.backup.missed.candidates.contains(key)

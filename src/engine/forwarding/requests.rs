@@ -90,7 +90,7 @@ impl Engine {
         accepted: bool,
     ) -> bool {
         self.ledger.note_attempt(now, to, accepted);
-        let has_finished = accepted && self.ledger.finish_kept(now, to);
+        let has_finished = accepted && self.ledger.finish_timed_out(now, to);
         self.backup_on_attempt(now, to, accepted) || has_finished
     }
 
@@ -108,7 +108,7 @@ impl Engine {
         failing: &Destination,
     ) -> bool {
         let slots = self.ledger.timing_out(now, failing, &self.alerts);
-        self.ledger.doubt_events(failing, &slots);
+        self.ledger.mark_events_unsent(failing, &slots);
         !slots.is_empty()
     }
 

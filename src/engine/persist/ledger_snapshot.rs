@@ -10,10 +10,10 @@ use super::codec::{DecodeError, Reader};
 use super::legacy::v12;
 use crate::engine::forwarding::late::ended::EndedFiring;
 use crate::engine::forwarding::late::only_paths::OnlyPaths;
-use crate::engine::forwarding::late::state::Unseen;
+use crate::engine::forwarding::late::state::Unflushed;
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::removed::Removed;
-use crate::engine::forwarding::ledger::state::Kept;
+use crate::engine::forwarding::ledger::state::EventTimeout;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, Timestamp};
 
@@ -36,8 +36,8 @@ struct Stored<D> {
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 pub(in crate::engine) struct StoredDestination {
     pub(super) late_at: Timestamp,
-    pub(super) unseen: BTreeMap<AlertId, Unseen>,
-    pub(super) kept: BTreeMap<AlertId, Kept>,
+    pub(super) unflushed: BTreeMap<AlertId, Unflushed>,
+    pub(super) timeouts: BTreeMap<AlertId, EventTimeout>,
 }
 
 fn by_id<T: Copy>(all: &BTreeMap<AlertSlot, T>, alerts: &Alerts) -> BTreeMap<AlertId, T> {
@@ -50,11 +50,12 @@ fn by_slot<T>(all: BTreeMap<AlertId, T>, alerts: &Alerts) -> BTreeMap<AlertSlot,
 
 pub(super) fn section(ledger: &Ledger, alerts: &Alerts) -> Option<(u8, Vec<u8>)> {
     let mut destinations = Vec::from_iter(ledger.destinations().iter().map(|state| {
-        let (unseen, kept) = (by_id(&state.unseen, alerts), by_id(&state.kept, alerts));
-        StoredDestination { late_at: state.late_at, unseen, kept }
+        let (unflushed, timeouts) =
+            (by_id(&state.unflushed, alerts), by_id(&state.timeouts, alerts));
+        StoredDestination { late_at: state.late_at, unflushed, timeouts }
     }));
     while destinations
-        .pop_if(|it| it.unseen.is_empty() && it.kept.is_empty() && it.late_at.is_zero())
+        .pop_if(|it| it.unflushed.is_empty() && it.timeouts.is_empty() && it.late_at.is_zero())
         .is_some()
     {}
 
@@ -83,7 +84,8 @@ pub(super) fn restore(
     }
 
     for (state, own) in ledger.destinations_mut().iter_mut().zip(stored.destinations) {
-        (state.unseen, state.kept) = (by_slot(own.unseen, alerts), by_slot(own.kept, alerts));
+        (state.unflushed, state.timeouts) =
+            (by_slot(own.unflushed, alerts), by_slot(own.timeouts, alerts));
         state.late_at = own.late_at;
     }
     stored.ended.into_iter().for_each(|(id, ended)| ledger.ended.insert(id, ended));
@@ -109,8 +111,11 @@ fn read<D: DeserializeOwned + Into<StoredDestination>>(
 fn read_kept_events(content: &[u8]) -> Result<Vec<StoredDestination>, DecodeError> {
     let all: Vec<BTreeMap<AlertId, Option<Timestamp>>> =
         Reader::new(content).value("kept events")?;
-    let upgrade = |kept: BTreeMap<_, Option<_>>| StoredDestination {
-        kept: kept.into_iter().map(|(id, at)| (id, at.map_or(Kept::Unsent, Kept::Until))).collect(),
+    let upgrade = |timeouts: BTreeMap<_, Option<_>>| StoredDestination {
+        timeouts: timeouts
+            .into_iter()
+            .map(|(id, at)| (id, at.map_or(EventTimeout::Unsent, EventTimeout::Until)))
+            .collect(),
         ..StoredDestination::default()
     };
     Ok(all.into_iter().map(upgrade).collect())

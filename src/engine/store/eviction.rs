@@ -134,7 +134,8 @@ impl Engine {
 
     /// Returns true if an alert that has ended may still be sent as firing.
     fn is_owed_page(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
-        self.ledger.keeps(slot) || self.ledger.may_owe(self.polled_at, slot, stored)
+        self.ledger.tracks_timeout(slot)
+            || self.ledger.may_deliver_late(self.polled_at, slot, stored)
     }
 
     /// Returns true if the alert may still be sent to an Alertmanager or a receiver.
@@ -193,8 +194,8 @@ impl Engine {
             if !grace.is_firing(stored, due) && grace.end_of(stored) > self.swept_at {
                 let alert = stored.state(Audience::Routes);
                 // An event that is stored only for late delivery has ended at its own time.
-                let is_late =
-                    self.ledger.may_owe(due, slot, stored) && !self.ledger.is_accepted(slot);
+                let is_late = self.ledger.may_deliver_late(due, slot, stored)
+                    && !self.ledger.is_accepted(slot);
                 let ended = if is_late { alert } else { grace.shown(&alert, stored.extension()) };
                 reports.push(due, Report::TimedOut(ended));
             }

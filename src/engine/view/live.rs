@@ -14,7 +14,7 @@ use crate::engine::backup::need::withheld::Withheld;
 use crate::engine::backup::pagers::flags::Pagers;
 use crate::engine::dispatch::firing::acknowledges;
 use crate::engine::engine::Engine;
-use crate::engine::forwarding::ledger::state::Kept;
+use crate::engine::forwarding::ledger::state::EventTimeout;
 use crate::engine::mute::inhibit::Target;
 use crate::engine::mute::silence_table::StoredSilence;
 use crate::engine::routing::mode::Mode;
@@ -191,9 +191,9 @@ impl Engine {
     /// Returns true if a kept event fires at an Alertmanager, or waits for an entry that lacks it.
     pub(super) fn is_kept_firing(&self, slot: AlertSlot, now: Timestamp) -> bool {
         let all = self.ledger.destinations();
-        all.iter().any(|state| match state.kept.get(&slot) {
-            Some(Kept::Until(timeout)) => *timeout > now,
-            Some(Kept::Unsent) => {
+        all.iter().any(|state| match state.timeouts.get(&slot) {
+            Some(EventTimeout::Until(timeout)) => *timeout > now,
+            Some(EventTimeout::Unsent) => {
                 let mut entry = all.iter().filter(|it| it.destination.set == state.destination.set);
                 state.is_pending(slot) && !entry.any(|it| it.has_accepted(slot))
             }

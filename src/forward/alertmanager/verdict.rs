@@ -14,7 +14,7 @@ use crate::model::{AlertId, Sequence, Timestamp};
 /// After this many consecutive failures, including those of empty requests, bisecting stops and the
 /// suspects return to the queue. The Alertmanager is down, so no alert is to blame.
 const BISECT_RESET_FAILURES: u32 = 8;
-/// The store reviews what an Alertmanager is owed when it is asked for the backlog. No push announces a
+/// The store reviews what an Alertmanager still needs when it is asked for the backlog. No push announces a
 /// timeout or a repeat, so each probe leads to that.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(25);
 

@@ -40,12 +40,14 @@ impl Manager {
         }));
         let this = self.clone();
         state.grace_tasks.spawn(async move {
-            let mut kept = BTreeSet::new();
+            let mut firing = BTreeSet::new();
             for (entry, urls) in entries {
-                kept.extend(this.kept_at(&entry, &urls, entry.relabel(dropped.clone()).0).await);
+                firing.extend(
+                    this.still_firing_at(&entry, &urls, entry.relabel(dropped.clone()).0).await,
+                );
             }
 
-            let ended = dropped.iter().filter(|it| !kept.contains(&it.id));
+            let ended = dropped.iter().filter(|it| !firing.contains(&it.id));
             let ended = Vec::from_iter(ended.map(|it| (it.id, it.sequence)));
             this.0.store.grace_ended(ended.clone()).await;
             this.enqueue(ended.into_iter().map(|(id, _)| (id, Urgency::Resolve)));
@@ -53,7 +55,7 @@ impl Manager {
     }
 
     /// The alerts that keep their grace because of this entry.
-    async fn kept_at(
+    async fn still_firing_at(
         &self,
         entry: &Entry,
         urls: &[Arc<str>],

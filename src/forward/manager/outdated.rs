@@ -23,7 +23,7 @@ enum Verdict {
     Send,
     /// A newer firing is listed.
     Outdated,
-    /// It is not sent this time, and stays owed.
+    /// It is not sent this time, and stays pending.
     Skip,
 }
 

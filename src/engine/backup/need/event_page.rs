@@ -43,7 +43,10 @@ impl Engine {
 
         // The ledger keeps an event until an Alertmanager has had it for that long.
         needs_backup
-            || self.alerts.slot_of_id(stored.id).is_some_and(|slot| self.ledger.keeps(slot))
+            || self
+                .alerts
+                .slot_of_id(stored.id)
+                .is_some_and(|slot| self.ledger.tracks_timeout(slot))
     }
 
     /// Advances `page` through the flushes that Alertmanager would have had `until` this time, if

@@ -117,7 +117,7 @@ impl Engine {
                 EventStep::Hold => (Some(EventPage::Due), stored.alert.updated_at + MAX_WAIT),
                 EventStep::Release(ends_at) => (None, ends_at),
                 EventStep::Discard => {
-                    self.ledger.stop_keeping(slot);
+                    self.ledger.stop_tracking_timeout(slot);
                     (None, old_end)
                 }
             };

@@ -225,7 +225,7 @@ impl Engine {
 
     fn may_be_late(&self, now: Timestamp, id: AlertId) -> bool {
         let stored = self.alerts.slot_of_id(id).zip(self.alerts.get_by_id(id));
-        stored.is_some_and(|(slot, stored)| self.ledger.may_owe(now, slot, stored))
+        stored.is_some_and(|(slot, stored)| self.ledger.may_deliver_late(now, slot, stored))
     }
 
     /// Combines what a round has `read` with what the engine knows better. The firing may have ended

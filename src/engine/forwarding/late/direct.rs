@@ -4,7 +4,7 @@
 //! tocsin, that looks like an outage, so it would later repeat each page of that time. Prometheus's
 //! counters tell the two apart, as they do for the backup. In doubt, the firing is sent.
 
-use super::state::{Exposure, LateStep};
+use super::state::{FlushState, LateStep};
 use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::store::alerts::{Alerts, StoredAlert};
@@ -39,8 +39,8 @@ impl Engine {
                 path.carries(stored, &state.destination)
                     && muting.until(routing, &stored.alert.labels).is_none()
             };
-            let delivered = state.unseen.iter().filter(|(slot, unseen)| {
-                period.contains(&unseen.fired_at)
+            let delivered = state.unflushed.iter().filter(|(slot, unflushed)| {
+                period.contains(&unflushed.fired_at)
                     && self.alerts.at(**slot).is_some_and(is_delivered)
             });
             let delivered = delivered.map(|(slot, _)| *slot).collect();
@@ -65,17 +65,17 @@ impl Ledger {
         let state = &self.destinations[index];
         let (mut finished, mut on_time) = (Vec::new(), Vec::new());
         for &slot in &state.process.delivered_directly {
-            let Some((unseen, stored)) = state.unseen.get(&slot).zip(alerts.at(slot)) else {
+            let Some((unflushed, stored)) = state.unflushed.get(&slot).zip(alerts.at(slot)) else {
                 continue;
             };
             let timers = self.routing(state.destination.set).timers(&stored.alert.labels);
-            let flushed_at = unseen.fired_at + timers.map(|it| it.hold).unwrap_or_default();
+            let flushed_at = unflushed.fired_at + timers.map(|it| it.hold).unwrap_or_default();
             if self.end_of(until, slot, stored).map_or(flushed_at, |end| end.min(flushed_at))
                 <= until
             {
                 finished.push(stored.id);
             } else {
-                on_time.push((stored.id, Exposure::OnTime { until: flushed_at }));
+                on_time.push((stored.id, FlushState::OnTime { until: flushed_at }));
             }
         }
 

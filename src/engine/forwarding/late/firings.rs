@@ -1,4 +1,4 @@
-//! What pushes, responses and restarts do to an unseen firing.
+//! What pushes, responses and restarts do to an unflushed firing.
 //!
 //! A firing is *on time* if it is accepted within 10s, with no failed request in between, by a process
 //! that dispatches. A late alert keeps its group alive for two holds, during which a new firing waits
@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::ended::EndedFiring;
 use super::inhibitions::Inhibitions;
-use super::state::{Exposure, Hold, LateStep, Unseen};
+use super::state::{FlushState, Hold, LateStep, Unflushed};
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::progress::Progress;
 use crate::engine::forwarding::ledger::state::DestinationState;
@@ -20,33 +20,34 @@ use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Change, ChangeOutcome, Destination, ForwardOutcome, Timestamp};
 
 impl Ledger {
-    /// Follows a new firing that has been `due_since` then. An earlier one that is kept or late is not
-    /// lost, because the new one takes its place.
+    /// Follows a new firing that has been `due_since` then. An earlier one that has yet to page is
+    /// not lost, because the new one takes its place.
     pub(in crate::engine::forwarding) fn track_firing(
         &mut self,
         slot: AlertSlot,
         due_since: Option<Timestamp>,
     ) {
         let is_on_time =
-            |it: &&DestinationState| it.exposure(slot).is_some_and(Exposure::is_on_time);
+            |it: &&DestinationState| it.flush_state(slot).is_some_and(FlushState::is_on_time);
         let on_time = self.destinations.iter().filter(is_on_time);
         let on_time = Vec::from_iter(on_time.map(|state| state.destination.set));
 
         for state in &mut self.destinations {
-            let was_kept = state.kept.remove(&slot).is_some();
-            let earlier = state.unseen.remove(&slot);
+            let had_timeout = state.timeouts.remove(&slot).is_some();
+            let earlier = state.unflushed.remove(&slot);
             state.process.delivered_directly.remove(&slot);
             let late = earlier.filter(|_| !on_time.contains(&state.destination.set));
-            if late.is_some() || was_kept {
+            if late.is_some() || had_timeout {
                 state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
             }
 
             let Some(due_since) = due_since else { continue };
-            let late = late.filter(|_| !was_kept);
-            let until = late.and_then(|it| it.exposure.until());
-            let exposure = until.map_or(Exposure::Unsent, |until| Exposure::Delayed { until });
+            let late = late.filter(|_| !had_timeout);
+            let until = late.and_then(|it| it.flush_state.until());
+            let flush_state =
+                until.map_or(FlushState::Unsent, |until| FlushState::Delayed { until });
             let fired_at = late.map_or(due_since, |it| it.fired_at);
-            state.unseen.insert(slot, Unseen { fired_at, exposure });
+            state.unflushed.insert(slot, Unflushed { fired_at, flush_state });
         }
     }
 
@@ -61,8 +62,8 @@ impl Ledger {
             return;
         }
 
-        let unseen = self.destinations.iter().filter_map(|state| state.unseen.get(&slot));
-        let fired_at = unseen.map(|it| it.fired_at).min();
+        let unflushed = self.destinations.iter().filter_map(|state| state.unflushed.get(&slot));
+        let fired_at = unflushed.map(|it| it.fired_at).min();
         let mut ended =
             EndedFiring::new(firing, fired_at.unwrap_or(firing.starts_at), &stored.alert);
         if fired_at.is_some() && stored.phase == Change::Resolved {
@@ -72,33 +73,33 @@ impl Ledger {
     }
 
     /// Ends the firings that the process has had for long enough. It was still `running_at` that time.
-    pub(super) fn finish_seen(
+    pub(super) fn finish_flushed(
         &self,
         index: usize,
         running_at: Timestamp,
         alerts: &Alerts,
     ) -> LateStep {
         let state = &self.destinations[index];
-        let seen = state.unseen.iter().filter_map(|(slot, Unseen { exposure, .. })| {
-            let (until, stored) = (exposure.until()?, alerts.at(*slot)?);
-            // An event that was on time is owed nothing after its end, even if no flush came before.
+        let flushed = state.unflushed.iter().filter_map(|(slot, Unflushed { flush_state, .. })| {
+            let (until, stored) = (flush_state.until()?, alerts.at(*slot)?);
+            // An event that was on time is not sent after its end, even if no flush came before.
             let has_end =
-                exposure.is_on_time() && stored.is_event() && stored.phase == Change::Firing;
+                flush_state.is_on_time() && stored.is_event() && stored.phase == Change::Firing;
             let end = if has_end { stored.end(Audience::Sender) } else { Timestamp::MAX };
             (until.min(end) <= running_at).then_some(stored.id)
         });
-        LateStep::Finish(state.destination.clone(), seen.collect())
+        LateStep::Finish(state.destination.clone(), flushed.collect())
     }
 
-    /// An Alertmanager has restarted. Returns true if that changes what it is owed.
+    /// An Alertmanager has restarted. Returns true if that changes what it must be sent.
     pub(in crate::engine) fn lose_changes(&mut self, now: Timestamp, at: &Destination) -> bool {
         let Some(index) = self.index_of(at) else { return false };
         let state = &mut self.destinations[index];
         state.process.delivered_directly.clear();
-        let mut has_lost_firing = state.lose_kept();
-        for unseen in state.unseen.values_mut() {
-            has_lost_firing |= unseen.exposure != Exposure::Unsent;
-            unseen.exposure = Exposure::Unsent;
+        let mut has_lost_firing = state.lose_timeouts();
+        for unflushed in state.unflushed.values_mut() {
+            has_lost_firing |= unflushed.flush_state != FlushState::Unsent;
+            unflushed.flush_state = FlushState::Unsent;
         }
 
         let has_lost_end = state.lose_ends();
@@ -122,21 +123,23 @@ impl Ledger {
         self.destinations[index].ends.on_outage();
 
         let state = &self.destinations[index];
-        let running = state.unseen.iter().filter(|(_, it)| it.exposure.until() > Some(began_at));
-        let restarted = running.filter_map(|(slot, unseen)| {
+        let running =
+            state.unflushed.iter().filter(|(_, it)| it.flush_state.until() > Some(began_at));
+        let restarted = running.filter_map(|(slot, unflushed)| {
             let stored = alerts.at(*slot)?;
-            let exposure = match unseen.exposure.hold() {
-                Some(hold) => {
-                    Exposure::Holding { until: state.process.flushed_by(now, hold.length()), hold }
-                }
-                None => self.exposure_from(now, state, unseen, stored)?,
+            let flush_state = match unflushed.flush_state.hold() {
+                Some(hold) => FlushState::Holding {
+                    until: state.process.flushed_by(now, hold.length()),
+                    hold,
+                },
+                None => self.flush_state_on_receipt(now, state, unflushed, stored)?,
             };
-            Some((stored.id, exposure))
+            Some((stored.id, flush_state))
         });
         Some(LateStep::Set(state.destination.clone(), restarted.collect()))
     }
 
-    /// What the forwarder's outcomes mean for the unseen firings. The first acceptance of a late one
+    /// What the forwarder's outcomes mean for the unflushed firings. The first acceptance of a late one
     /// becomes [`ChangeOutcome::DeliveredLate`].
     pub(in crate::engine) fn follow_firings(
         &self,
@@ -148,15 +151,15 @@ impl Ledger {
     ) -> Vec<LateStep> {
         let Some(index) = self.index_of(destination) else { return Vec::new() };
         let state = &self.destinations[index];
-        if state.unseen.is_empty() {
+        if state.unflushed.is_empty() {
             return Vec::new();
         }
 
         let mut inhibitions = Inhibitions::new(self.routing(destination.set), state, alerts, now);
-        let (mut exposed, mut given_up, mut finished) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut changed, mut dropped, mut finished) = (Vec::new(), Vec::new(), Vec::new());
         for ForwardOutcome { id, sequence, change, outcome } in outcomes {
             let Some(slot) = alerts.slot_of_id(*id) else { continue };
-            let Some((unseen, stored)) = state.unseen.get(&slot).zip(alerts.at(slot)) else {
+            let Some((unflushed, stored)) = state.unflushed.get(&slot).zip(alerts.at(slot)) else {
                 continue;
             };
 
@@ -164,33 +167,33 @@ impl Ledger {
             let was_resolve = (*sequence >= stored.changed) == (stored.phase == Change::Resolved)
                 && *change != Some(Change::Firing);
             let is_listed = *outcome == ChangeOutcome::Superseded;
-            match (outcome.is_delivered(), was_resolve, unseen.exposure) {
+            match (outcome.is_delivered(), was_resolve, unflushed.flush_state) {
                 (_, true, _) if stored.phase == Change::Firing => {}
-                (true, true, Exposure::OnTime { .. }) => finished.push(*id),
-                (true, true, Exposure::Delayed { until }) if until <= now => finished.push(*id),
-                (false, false, Exposure::Owed(hold)) if is_listed => {
+                (true, true, FlushState::OnTime { .. }) => finished.push(*id),
+                (true, true, FlushState::Delayed { until }) if until <= now => finished.push(*id),
+                (false, false, FlushState::Owed(hold)) if is_listed => {
                     let until = state.process.flushed_by(now, hold.length());
-                    exposed.push((*id, Exposure::Holding { until, hold }));
+                    changed.push((*id, FlushState::Holding { until, hold }));
                 }
-                (false, false, Exposure::Holding { until, .. }) if is_listed && now < until => {}
-                (false, ..) | (true, true, _) => given_up.push(*id),
+                (false, false, FlushState::Holding { until, .. }) if is_listed && now < until => {}
+                (false, ..) | (true, true, _) => dropped.push(*id),
                 // A tocsin whose Alertmanagers are down tracks the firing itself.
                 (true, false, _) if !notifies => finished.push(*id),
-                (true, false, Exposure::Owed(hold)) => {
+                (true, false, FlushState::Owed(hold)) => {
                     *outcome = ChangeOutcome::DeliveredLate;
                     let until = state.process.flushed_by(now, hold.length());
-                    exposed.push((*id, Exposure::Holding { until, hold }));
+                    changed.push((*id, FlushState::Holding { until, hold }));
                 }
                 // It must not mute its targets for a whole hold, if it ends soon after a restart.
-                (true, false, Exposure::Unsent)
+                (true, false, FlushState::Unsent)
                     if inhibitions.is_flushed_on_receipt(slot, stored) =>
                 {
-                    exposed
-                        .push((*id, Exposure::Delayed { until: now + Hold::Inhibitor.length() }));
+                    changed
+                        .push((*id, FlushState::Delayed { until: now + Hold::Inhibitor.length() }));
                 }
-                (true, false, Exposure::Unsent) => {
-                    match self.exposure_from(now, state, unseen, stored) {
-                        Some(exposure) => exposed.push((*id, exposure)),
+                (true, false, FlushState::Unsent) => {
+                    match self.flush_state_on_receipt(now, state, unflushed, stored) {
+                        Some(flush_state) => changed.push((*id, flush_state)),
                         None => finished.push(*id),
                     }
                 }
@@ -200,45 +203,47 @@ impl Ledger {
 
         let at = || state.destination.clone();
         vec![
-            LateStep::Set(at(), exposed),
-            LateStep::GiveUp(at(), given_up),
+            LateStep::Set(at(), changed),
+            LateStep::GiveUp(at(), dropped),
             LateStep::Finish(at(), finished),
         ]
     }
 
-    /// The exposure of a firing that is accepted `now`. `None` if it reaches no integration.
-    fn exposure_from(
+    /// The state of a firing that is accepted `now`. `None` if it reaches no integration.
+    fn flush_state_on_receipt(
         &self,
         now: Timestamp,
         state: &DestinationState,
-        unseen: &Unseen,
+        unflushed: &Unflushed,
         stored: &StoredAlert,
-    ) -> Option<Exposure> {
+    ) -> Option<FlushState> {
         let (routing, labels) = (self.routing(state.destination.set), &stored.alert.labels);
         let hold = routing.timers(labels)?.hold;
         let length = if stored.is_open_ended() { hold.min(stored.validity()) } else { hold };
         let until = state.process.flushed_by(now, length);
-        let is_on_time = state.is_prompt(now, unseen.fired_at, hold)
+        let is_on_time = state.is_prompt(now, unflushed.fired_at, hold)
             && state.process.dispatches_at <= now
             && !state.process.is_restart_undetectable()
             && !state.process.has_held_group(now, hold, || routing.groups(labels));
-        Some(if is_on_time { Exposure::OnTime { until } } else { Exposure::Delayed { until } })
+        Some(if is_on_time { FlushState::OnTime { until } } else { FlushState::Delayed { until } })
     }
 
-    /// A firing that the Alertmanager has is about to be kept beyond its end. That counts only after a
+    /// A firing that the Alertmanager has is about to be held beyond its end. That counts only after a
     /// failure, or each such hold in a busy group would cause the next.
     fn note_held(&mut self, now: Timestamp, index: usize, slot: AlertSlot, alerts: &Alerts) {
         let state = &self.destinations[index];
-        let Some((unseen, stored)) = state.unseen.get(&slot).zip(alerts.at(slot)) else { return };
-        if matches!(unseen.exposure, Exposure::Delayed { .. })
-            && unseen.fired_at <= state.health.failed_at()
+        let Some((unflushed, stored)) = state.unflushed.get(&slot).zip(alerts.at(slot)) else {
+            return;
+        };
+        if matches!(unflushed.flush_state, FlushState::Delayed { .. })
+            && unflushed.fired_at <= state.health.failed_at()
         {
             let groups = self.routing(state.destination.set).groups(&stored.alert.labels);
             self.destinations[index].process.note_held_groups(now, groups);
         }
     }
 
-    /// Gives up the firings that ended over `max_age` ago, and forgets what nothing needs of an ended one.
+    /// Drops the firings that ended over `max_age` ago, and forgets what nothing needs of an ended one.
     pub(in crate::engine::forwarding) fn expire_firings(
         &mut self,
         alerts: &Alerts,
@@ -246,20 +251,20 @@ impl Ledger {
         now: Timestamp,
     ) {
         for index in 0..self.destinations.len() {
-            let mut all = std::mem::take(&mut self.destinations[index].unseen);
+            let mut all = std::mem::take(&mut self.destinations[index].unflushed);
             all.retain(|slot, _| {
                 let is_recent =
                     |it| self.end_of(now, *slot, it).is_none_or(|at| now.since(at) < max_age);
                 alerts.at(*slot).is_some_and(is_recent)
             });
-            self.destinations[index].unseen = all;
+            self.destinations[index].unflushed = all;
             self.destinations[index].process.expire_held_groups(now);
         }
 
         let ended = Vec::from_iter(self.ended.all().iter().map(|(id, it)| (*id, it.valid_until)));
         for (id, valid_until) in ended {
             match alerts.slot_of_id(id) {
-                Some(slot) if self.is_unseen(slot) => {}
+                Some(slot) if self.is_unflushed(slot) => {}
                 Some(slot) if now < valid_until || self.may_be_open(slot) => {
                     self.ended.drop_text(id)
                 }
@@ -268,14 +273,15 @@ impl Ledger {
         }
     }
 
-    /// Returns true if the alert's firing is unseen at any destination.
-    pub(in crate::engine::forwarding) fn is_unseen(&self, slot: AlertSlot) -> bool {
-        self.destinations.iter().any(|state| state.unseen.contains_key(&slot))
+    /// Returns true if the alert's firing is unflushed at any destination.
+    pub(in crate::engine::forwarding) fn is_unflushed(&self, slot: AlertSlot) -> bool {
+        self.destinations.iter().any(|state| state.unflushed.contains_key(&slot))
     }
 
     /// Returns true if an entry has yet to get the alert's firing, and all its Alertmanagers are failing.
     pub(in crate::engine) fn awaits_alertmanager(&self, slot: AlertSlot) -> bool {
-        let mut waiting = self.destinations.iter().filter(|state| state.unseen.contains_key(&slot));
+        let mut waiting =
+            self.destinations.iter().filter(|state| state.unflushed.contains_key(&slot));
         waiting.any(|state| self.of_entry(state.destination.set).all(|it| it.health.is_failing()))
     }
 
@@ -289,29 +295,29 @@ impl Ledger {
         match step {
             LateStep::Switch(is_on) => {
                 self.tracks_since = is_on.then_some(now);
-                self.destinations.iter_mut().for_each(|state| state.unseen.clear());
+                self.destinations.iter_mut().for_each(|state| state.unflushed.clear());
                 true
             }
-            LateStep::Set(at, exposed) => {
+            LateStep::Set(at, changed) => {
                 let Some(index) = self.index_of(at) else { return false };
-                for (id, exposure) in exposed {
+                for (id, flush_state) in changed {
                     let Some(slot) = alerts.slot_of_id(*id) else { continue };
-                    if exposure.hold().is_some() {
+                    if flush_state.hold().is_some() {
                         self.note_held(now, index, slot, alerts);
                     }
-                    self.destinations[index].expose(slot, *exposure);
+                    self.destinations[index].set_flush_state(slot, *flush_state);
                 }
-                !exposed.is_empty()
+                !changed.is_empty()
             }
-            LateStep::GiveUp(at, ids) => self.forgive(ids, alerts, |it| it == at),
-            LateStep::Finish(at, ids) => self.forgive(ids, alerts, |it| it.set == at.set),
+            LateStep::GiveUp(at, ids) => self.stop_tracking(ids, alerts, |it| it == at),
+            LateStep::Finish(at, ids) => self.stop_tracking(ids, alerts, |it| it.set == at.set),
             LateStep::Withdraw(ids) => {
                 for slot in ids.iter().filter_map(|id| alerts.slot_of_id(*id)) {
                     for state in &mut self.destinations {
                         state.record_outcome(slot, Change::Firing, ChangeOutcome::Superseded);
                     }
                 }
-                self.forgive(ids, alerts, |_| true)
+                self.stop_tracking(ids, alerts, |_| true)
             }
             LateStep::Lost(at, ids) => self.update_ends(at, ids, alerts, Progress::lose),
             LateStep::Regained(at, ids) => self.update_ends(at, ids, alerts, Progress::regain),
@@ -320,7 +326,7 @@ impl Ledger {
     }
 
     /// These firings are not delivered late to the selected destinations.
-    fn forgive(
+    fn stop_tracking(
         &mut self,
         ids: &[AlertId],
         alerts: &Alerts,
@@ -328,9 +334,9 @@ impl Ledger {
     ) -> bool {
         for (id, slot) in ids.iter().filter_map(|id| Some((*id, alerts.slot_of_id(*id)?))) {
             for state in self.destinations.iter_mut().filter(|state| at(&state.destination)) {
-                state.unseen.remove(&slot);
+                state.unflushed.remove(&slot);
             }
-            if self.ended.bytes() > 0 && !self.is_unseen(slot) {
+            if self.ended.bytes() > 0 && !self.is_unflushed(slot) {
                 self.ended.drop_text(id);
             }
         }
@@ -340,25 +346,30 @@ impl Ledger {
 
 impl DestinationState {
     /// No firing is on time whose hold was still running at this time.
-    pub(super) fn doubt_since(&self, since: Timestamp, alerts: &Alerts) -> LateStep {
-        let delayed = self.unseen.iter().filter_map(|(slot, unseen)| match unseen.exposure {
-            Exposure::OnTime { until } if since < until => {
-                Some((alerts.at(*slot)?.id, Exposure::Delayed { until }))
-            }
-            _ => None,
-        });
+    pub(super) fn delay_since(&self, since: Timestamp, alerts: &Alerts) -> LateStep {
+        let delayed =
+            self.unflushed.iter().filter_map(|(slot, unflushed)| match unflushed.flush_state {
+                FlushState::OnTime { until } if since < until => {
+                    Some((alerts.at(*slot)?.id, FlushState::Delayed { until }))
+                }
+                _ => None,
+            });
         LateStep::Set(self.destination.clone(), delayed.collect())
     }
 
-    pub(super) fn exposure(&self, slot: AlertSlot) -> Option<Exposure> {
-        self.unseen.get(&slot).map(|it| it.exposure)
+    pub(super) fn flush_state(&self, slot: AlertSlot) -> Option<FlushState> {
+        self.unflushed.get(&slot).map(|it| it.flush_state)
     }
 
     /// One that the Alertmanager already has is sent again, with its mark and its new `endsAt`.
-    pub(in crate::engine::forwarding) fn expose(&mut self, slot: AlertSlot, exposure: Exposure) {
-        let Some(unseen) = self.unseen.get_mut(&slot) else { return };
-        let was_shown = std::mem::replace(&mut unseen.exposure, exposure).until().is_some();
-        if was_shown && exposure.hold().is_some() {
+    pub(in crate::engine::forwarding) fn set_flush_state(
+        &mut self,
+        slot: AlertSlot,
+        flush_state: FlushState,
+    ) {
+        let Some(unflushed) = self.unflushed.get_mut(&slot) else { return };
+        let was_sent = std::mem::replace(&mut unflushed.flush_state, flush_state).until().is_some();
+        if was_sent && flush_state.hold().is_some() {
             self.progress_mut(slot).mark_unsent();
         }
     }

@@ -15,7 +15,7 @@ pub(super) enum Targets {
     /// Alerts that fire, or are still to be delivered.
     Some,
     /// A firing alert that may not have been flushed. The last of those began at this time.
-    LiveAndUnseen(Timestamp),
+    LiveAndUnflushed(Timestamp),
 }
 
 #[derive(Default)]
@@ -100,8 +100,8 @@ impl<'a> Inhibitions<'a> {
         for (slot, stored) in self.alerts.slots() {
             let period = (stored.origin.start_of(&stored.alert), stored.end(Audience::Sender));
             let fires = stored.fires(Audience::Alertmanagers, self.now);
-            let targets = match (fires, self.state.unseen.get(&slot)) {
-                (true, Some(unseen)) => Targets::LiveAndUnseen(unseen.fired_at),
+            let targets = match (fires, self.state.unflushed.get(&slot)) {
+                (true, Some(unflushed)) => Targets::LiveAndUnflushed(unflushed.fired_at),
                 (false, None) => Targets::None,
                 _ => Targets::Some,
             };

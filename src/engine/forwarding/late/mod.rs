@@ -15,10 +15,9 @@
 //! | What is sent for it, and when? | `sending` |
 //! | When is a resolve repeated, resent or invented? | `resolves` |
 //! | What if the alert fires again before that? | `earlier` |
-//! | What if a restart would go unnoticed? | `blind` |
+//! | What if a restart would go unnoticed? | `no_status` |
 //! | What is left of a firing after its resolve? | `ended` |
 
-mod blind;
 mod direct;
 mod earlier;
 pub(crate) mod ended;
@@ -26,6 +25,7 @@ pub(super) mod ends;
 mod firings;
 mod inhibitions;
 mod missed;
+mod no_status;
 pub(crate) mod only_paths;
 pub(super) mod resolves;
 mod review;

@@ -55,13 +55,13 @@ pub(super) const MAX_CLOCK_LAG: Duration = Duration::from_mins(1);
 /// Alertmanager's default `--data.maintenance-interval`, which its status does not show.
 const SAVE_INTERVAL: Duration = Duration::from_mins(15);
 
-struct OwedEnd<'a> {
+struct PendingEnd<'a> {
     slot: AlertSlot,
     stored: &'a StoredAlert,
     /// An inhibitor that has ended mutes the alert until then.
     muted_until: Option<Timestamp>,
-    /// See [`may_linger`].
-    may_linger: bool,
+    /// See [`may_ignore_resolve`].
+    may_ignore_resolve: bool,
 }
 
 impl Flush {
@@ -91,12 +91,12 @@ impl Ledger {
         let (state, routing) = (&self.destinations[index], self.routing(to.destination.set));
         let running_at =
             if state.health.works() { to.running_at.min(now) } else { Timestamp::ZERO };
-        let ended = self.owed_ends(now, (state, running_at), to, muting, alerts);
+        let ended = self.pending_ends(now, (state, running_at), to, muting, alerts);
         let flushed_by = state.process.flushed_by(now, routing.longest_hold());
 
         let (state, mut lost, mut closed) = (&mut self.destinations[index], Vec::new(), Vec::new());
         let is_repeat_due = !to.is_away && state.ends.take_repeat(now, REPEAT_INTERVAL);
-        for OwedEnd { slot, stored, muted_until, may_linger } in ended {
+        for PendingEnd { slot, stored, muted_until, may_ignore_resolve } in ended {
             let (progress, is_by_sender) = (state.progress(slot), self.ended.is_by_sender(stored));
             state.ends.note_if_flushed(slot, running_at);
 
@@ -116,7 +116,7 @@ impl Ledger {
                         slot,
                         End::Flushing(Flush::new(now, flushed_by, stored, ends_forwarded)),
                     );
-                    is_due = may_linger;
+                    is_due = may_ignore_resolve;
                 }
                 _ if progress.is_resolve_due() => {}
                 (_, Some(End::Flushing(flush))) => match flush.renewal {
@@ -142,34 +142,35 @@ impl Ledger {
         vec![LateStep::Lost(at(), lost), LateStep::Closed(at(), closed)]
     }
 
-    /// The ends that an Alertmanager is owed. It was still `running_at` that time.
-    fn owed_ends<'a>(
+    /// The ends that an Alertmanager may not have flushed or saved. It was still `running_at` that time.
+    fn pending_ends<'a>(
         &self,
         now: Timestamp,
         (state, running_at): (&DestinationState, Timestamp),
         to: &Contact,
         muting: &Muting,
         alerts: &'a Alerts,
-    ) -> Vec<OwedEnd<'a>> {
+    ) -> Vec<PendingEnd<'a>> {
         let routing = self.routing(to.destination.set);
         let ended =
-            alerts.slots().filter(|(slot, stored)| self.is_owed_end(now, state, *slot, stored));
+            alerts.slots().filter(|(slot, stored)| self.is_end_pending(now, state, *slot, stored));
         let ended = Vec::from_iter(ended);
         let stale = state.stale_inhibitors(now, routing, &ended);
 
         Vec::from_iter(ended.into_iter().map(|(slot, stored)| {
             let end = state.ends.latest.get(&slot);
-            let may_linger = end.is_none() && to.may_list && may_linger(routing, stored);
+            let may_ignore_resolve =
+                end.is_none() && to.may_list && may_ignore_resolve(routing, stored);
             let mutes = [Some(muting), (stored.phase == Change::Firing).then_some(&stale)];
             let mutes =
                 mutes.into_iter().filter(|_| !end.is_some_and(|it| it.is_flushed_by(running_at)));
             let muted_until = mutes.filter_map(|it| it?.until(routing, &stored.alert.labels)).max();
-            OwedEnd { slot, stored, muted_until, may_linger }
+            PendingEnd { slot, stored, muted_until, may_ignore_resolve }
         }))
     }
 
     /// Returns true if the incident may be open, and nothing but its end is left to deliver.
-    fn is_owed_end(
+    fn is_end_pending(
         &self,
         now: Timestamp,
         state: &DestinationState,
@@ -177,7 +178,8 @@ impl Ledger {
         stored: &StoredAlert,
     ) -> bool {
         let progress = state.progress(slot);
-        let has_firing = |it: &DestinationState| it.keeps(slot) || it.unseen.contains_key(&slot);
+        let has_firing =
+            |it: &DestinationState| it.tracks_timeout(slot) || it.unflushed.contains_key(&slot);
         progress.is_open()
             && !stored.fires(Audience::Alertmanagers, now)
             && !progress.has_pending_change()
@@ -254,12 +256,12 @@ impl Ledger {
         !ids.is_empty()
     }
 
-    /// Returns true if any Alertmanager may still be owed the alert's end.
+    /// Returns true if any Alertmanager may still need the alert's end.
     pub(in crate::engine) fn may_be_open(&self, slot: AlertSlot) -> bool {
         self.destinations.iter().any(|state| state.progress(slot).is_open())
     }
 
-    /// Gives up the ends that are older than `max_age`.
+    /// Drops the ends that are older than `max_age`.
     pub(in crate::engine::forwarding) fn expire_ends(
         &mut self,
         alerts: &Alerts,
@@ -268,7 +270,7 @@ impl Ledger {
     ) {
         for (slot, _) in alerts.slots().filter(|(_, it)| now.since(it.resolved_at()) >= max_age) {
             for state in &mut self.destinations {
-                if !state.is_pending(slot) && !state.keeps(slot) {
+                if !state.is_pending(slot) && !state.tracks_timeout(slot) {
                     state.progress_mut(slot).close();
                     state.ends.latest.remove(&slot);
                 }
@@ -338,7 +340,10 @@ fn may_resolve(now: Timestamp, to: &Contact, stored: &StoredAlert, timeouts: &Ti
 /// Returns true if the resolve is repeated at once. If Alertmanager's clock is slightly behind, it ignores
 /// a rule's first resolve. An inhibitor would then mute its targets until the next, a minute later. A
 /// target that ends with it must not outlast it either.
-pub(in crate::engine::forwarding) fn may_linger(routing: &Routing, stored: &StoredAlert) -> bool {
+pub(in crate::engine::forwarding) fn may_ignore_resolve(
+    routing: &Routing,
+    stored: &StoredAlert,
+) -> bool {
     stored.phase == Change::Resolved
         && stored.origin == Origin::RuleEngine
         && !routing.inhibit_sides(&stored.alert.labels).is_empty()

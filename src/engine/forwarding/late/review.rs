@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use super::inhibitions::{Inhibitions, Muting, Targets};
-use super::state::{Exposure, Hold, LateStep};
+use super::state::{FlushState, Hold, LateStep};
 use crate::engine::engine::Engine;
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::state::DestinationState;
@@ -29,22 +29,22 @@ const MAX_CHAINED_HOLDS: u32 = 3;
 enum Verdict {
     /// This needs no word from the Alertmanager.
     TooShort,
-    GiveUp,
+    Drop,
     Muted(UpstreamMute),
     Wait,
-    Show(Hold),
+    Send(Hold),
 }
 
 impl Engine {
     /// A request has failed. After tocsin's restart, only this record tells it of the outage.
-    pub(in crate::engine) fn doubt_firings(&mut self, now: Timestamp, at: &Destination) {
+    pub(in crate::engine) fn delay_firings(&mut self, now: Timestamp, at: &Destination) {
         let state = self.ledger.index_of(at).map(|index| &self.ledger.destinations[index]);
         let step =
-            state.and_then(|it| Some(it.doubt_since(it.health.down_since(now)?, &self.alerts)));
+            state.and_then(|it| Some(it.delay_since(it.health.down_since(now)?, &self.alerts)));
         self.record_late(now, Vec::from_iter(step));
     }
 
-    /// Reviews what an Alertmanager is owed.
+    /// Decides which firings and resolves an Alertmanager still needs.
     pub(in crate::engine::forwarding) fn review_late(&mut self, now: Timestamp, to: &Contact) {
         let Some(index) = self.ledger.index_of(&to.destination) else { return };
         self.ledger.destinations[index].set_dispatches_at(now, to.dispatches_at);
@@ -56,16 +56,16 @@ impl Engine {
 
         // A replay fires the timers before it applies a record.
         self.poll(now);
-        let doubted = self.ledger.review_blind(now, index, to, &self.alerts);
-        self.record_late(now, Vec::from_iter(doubted));
+        let delayed = self.ledger.review_without_status(now, index, to, &self.alerts);
+        self.record_late(now, Vec::from_iter(delayed));
         if is_known {
             let restarted = self.ledger.restart_holds(now, index, &self.alerts);
             self.record_late(now, Vec::from_iter(restarted));
             let direct = self.ledger.review_direct(index, now, &self.alerts);
             self.ledger.destinations[index].process.delivered_directly.clear();
             self.record_late(now, direct.into());
-            let seen = self.ledger.finish_seen(index, to.running_at.min(now), &self.alerts);
-            self.record_late(now, vec![seen]);
+            let flushed = self.ledger.finish_flushed(index, to.running_at.min(now), &self.alerts);
+            self.record_late(now, vec![flushed]);
         }
         let (steps, muted) = self.ledger.review_firings(now, index, is_known, &self.alerts);
         self.record_late(now, steps);
@@ -91,7 +91,7 @@ impl DestinationState {
 }
 
 impl Ledger {
-    /// Also returns the firings that are given up because they were muted.
+    /// Also returns the firings that are dropped because they were muted.
     fn review_firings(
         &self,
         now: Timestamp,
@@ -103,15 +103,15 @@ impl Ledger {
         let mut inhibitions =
             Inhibitions::new(self.routing(state.destination.set), state, alerts, now);
 
-        let (mut changed, mut given_up, mut muted) = (Vec::new(), Vec::new(), Vec::new());
-        for (&slot, unseen) in &state.unseen {
+        let (mut changed, mut dropped, mut muted) = (Vec::new(), Vec::new(), Vec::new());
+        for (&slot, unflushed) in &state.unflushed {
             let Some(stored) = alerts.at(slot) else { continue };
             let hold = match self.judge(now, index, (slot, stored), &mut inhibitions) {
-                Verdict::Show(_) | Verdict::GiveUp | Verdict::Muted(_) if !is_known => continue,
-                Verdict::Show(hold) if unseen.exposure.hold() != Some(hold) => hold,
-                Verdict::Show(_) | Verdict::Wait => continue,
-                Verdict::TooShort | Verdict::GiveUp => {
-                    given_up.push(stored.id);
+                Verdict::Send(_) | Verdict::Drop | Verdict::Muted(_) if !is_known => continue,
+                Verdict::Send(hold) if unflushed.flush_state.hold() != Some(hold) => hold,
+                Verdict::Send(_) | Verdict::Wait => continue,
+                Verdict::TooShort | Verdict::Drop => {
+                    dropped.push(stored.id);
                     continue;
                 }
                 Verdict::Muted(by) => {
@@ -121,14 +121,16 @@ impl Ledger {
             };
 
             let latest = state.process.flushed_by(now, hold.length());
-            let holding = |until: Timestamp| Exposure::Holding { until: until.min(latest), hold };
-            changed
-                .push((stored.id, unseen.exposure.until().map_or(Exposure::Owed(hold), holding)));
+            let holding = |until: Timestamp| FlushState::Holding { until: until.min(latest), hold };
+            changed.push((
+                stored.id,
+                unflushed.flush_state.until().map_or(FlushState::Owed(hold), holding),
+            ));
         }
 
         let at = || state.destination.clone();
-        given_up.extend(muted.iter().map(|(id, _)| *id));
-        (vec![LateStep::Finish(at(), given_up), LateStep::Set(at(), changed)], muted)
+        dropped.extend(muted.iter().map(|(id, _)| *id));
+        (vec![LateStep::Finish(at(), dropped), LateStep::Set(at(), changed)], muted)
     }
 
     fn judge(
@@ -138,26 +140,26 @@ impl Ledger {
         (slot, stored): (AlertSlot, &StoredAlert),
         inhibitions: &mut Inhibitions<'_>,
     ) -> Verdict {
-        let Some((unseen, end)) = self.ended_late(now, index, slot, stored) else {
+        let Some((unflushed, end)) = self.ended_late(now, index, slot, stored) else {
             return Verdict::Wait;
         };
         let (state, labels) = (&self.destinations[index], &stored.alert.labels);
         let routing = self.routing(state.destination.set);
-        let Some(timers) = routing.timers(labels) else { return Verdict::GiveUp };
-        let is_new = unseen.exposure.hold().is_none();
-        if is_new && self.is_too_short(now, index, stored, unseen.fired_at..end) {
+        let Some(timers) = routing.timers(labels) else { return Verdict::Drop };
+        let is_new = unflushed.flush_state.hold().is_none();
+        if is_new && self.is_too_short(now, index, stored, unflushed.fired_at..end) {
             return Verdict::TooShort;
         }
 
-        let first_flush = unseen.fired_at + timers.wait;
+        let first_flush = unflushed.fired_at + timers.wait;
         if is_new {
             // A late heartbeat would hide that its rule engine has died.
             if stored.phase == Change::Firing
                 && self.constant_rules.produce(&stored.alert)
                 && inhibitions.targets_of(labels) == Targets::None
             {
-                return Verdict::GiveUp;
-            } else if routing.mutes_by_time(labels, unseen.fired_at, end) {
+                return Verdict::Drop;
+            } else if routing.mutes_by_time(labels, unflushed.fired_at, end) {
                 return Verdict::Muted(UpstreamMute::UNNAMED_TIME);
             } else if inhibitions.covers(labels, first_flush, first_flush.max(end - timers.wait)) {
                 return Verdict::Muted(UpstreamMute::UNNAMED_INHIBITION);
@@ -167,19 +169,19 @@ impl Ledger {
         let targets = inhibitions.targets_of(labels);
         // A process that has run throughout got the older targets before the inhibitor began.
         let goes_first = |target_fired_at: Timestamp| {
-            unseen.exposure == Exposure::Unsent
-                && (state.progress(slot).is_lost() || target_fired_at >= unseen.fired_at)
+            unflushed.flush_state == FlushState::Unsent
+                && (state.progress(slot).is_lost() || target_fired_at >= unflushed.fired_at)
                 && now < state.health.failed_at().max(end) + REFILL_TIME + timers.hold
         };
         match targets {
             // Its rule may be pending. If it timed out again before the next push, its incident would close.
             Targets::None if stored.has_timed_out_rule() => {
-                Verdict::Show(Hold::Flush(timers.hold.max(DEFAULT_GRACE)))
+                Verdict::Send(Hold::Flush(timers.hold.max(DEFAULT_GRACE)))
             }
-            Targets::None => Verdict::Show(Hold::Flush(timers.hold)),
-            _ if inhibitions.flushes_at_once(slot, labels) => Verdict::Show(Hold::Inhibitor),
-            Targets::LiveAndUnseen(fired_at) if goes_first(fired_at) => Verdict::Wait,
-            Targets::Some | Targets::LiveAndUnseen(_) => Verdict::Show(Hold::Flush(timers.hold)),
+            Targets::None => Verdict::Send(Hold::Flush(timers.hold)),
+            _ if inhibitions.flushes_at_once(slot, labels) => Verdict::Send(Hold::Inhibitor),
+            Targets::LiveAndUnflushed(fired_at) if goes_first(fired_at) => Verdict::Wait,
+            Targets::Some | Targets::LiveAndUnflushed(_) => Verdict::Send(Hold::Flush(timers.hold)),
         }
     }
 
@@ -188,17 +190,18 @@ impl Ledger {
         let own = &self.destinations[index];
         let (routing, mut muting) = (self.routing(own.destination.set), Muting::default());
         for state in self.of_entry(own.destination.set) {
-            for (&slot, unseen) in &state.unseen {
-                let Exposure::Holding { until, hold: Hold::Flush(hold) } = unseen.exposure else {
+            for (&slot, unflushed) in &state.unflushed {
+                let FlushState::Holding { until, hold: Hold::Flush(hold) } = unflushed.flush_state
+                else {
                     continue;
                 };
                 let Some(stored) = alerts.at(slot) else { continue };
                 let ended_at = self.end_of(now, slot, stored).unwrap_or(now);
-                let shown_at = ended_at.max(state.late_at).max(state.health.failed_at());
-                let limit = state.process.flushed_by(shown_at, hold * MAX_CHAINED_HOLDS);
+                let held_since = ended_at.max(state.late_at).max(state.health.failed_at());
+                let limit = state.process.flushed_by(held_since, hold * MAX_CHAINED_HOLDS);
                 muting.add(routing, &stored.alert.labels, until.max(now).min(limit) + RESOLVE_TIME);
             }
-            for (stored, timeout) in state.overstaying(now, alerts) {
+            for (stored, timeout) in state.prolonged_events(now, alerts) {
                 muting.add(routing, &stored.alert.labels, timeout + RESOLVE_TIME);
             }
         }
@@ -206,14 +209,14 @@ impl Ledger {
         // The Alertmanager may also have one whose resolve waits, for the gate or for its own hold.
         // That loses no page while a peer works.
         let has_hold = |it: &DestinationState| it.gate.reasons(now).next().is_some();
-        let is_shut = has_hold(own)
+        let is_gate_closed = has_hold(own)
             && self.of_entry(own.destination.set).all(|it| it.health.is_failing() || has_hold(it));
-        let gated = alerts.slots().take_while(|_| is_shut);
+        let gated = alerts.slots().take_while(|_| is_gate_closed);
         let gated = gated.filter(|(slot, _)| {
             let progress = own.progress(*slot);
             progress.is_open() && progress.is_pending(Change::Resolved)
         });
-        let unsent = own.unseen.iter().filter(|(_, it)| it.exposure == Exposure::Unsent);
+        let unsent = own.unflushed.iter().filter(|(_, it)| it.flush_state == FlushState::Unsent);
         let unsent = unsent.filter_map(|(slot, _)| Some((*slot, alerts.at(*slot)?)));
         let waiting = unsent.filter(|(slot, it)| {
             own.progress(*slot).has_end() && self.ended_late(now, index, *slot, it).is_some()
@@ -224,25 +227,26 @@ impl Ledger {
         muting
     }
 
-    /// Keeps the muted firings owed at the whole entry, so that a late one ends everywhere at once.
+    /// Extends the holds of the muted firings at the whole entry, so that a late one ends everywhere at once.
     fn postpone_muted(&self, index: usize, muting: &Muting, alerts: &Alerts) -> Vec<LateStep> {
         let set = self.destinations[index].destination.set;
         let routing = self.routing(set);
-        let postponed = |slot: AlertSlot, exposure: Exposure| {
+        let postponed = |slot: AlertSlot, flush_state: FlushState| {
             let stored = alerts.at(slot)?;
             let labels = &stored.alert.labels;
             let until = muting.until(routing, labels)? + routing.timers(labels)?.hold;
             // The margin keeps each review from moving it again.
-            let later = match exposure.hold() {
-                Some(hold) => Exposure::Holding { until: until + RESOLVE_TIME, hold },
-                None => Exposure::Delayed { until: until + RESOLVE_TIME },
+            let later = match flush_state.hold() {
+                Some(hold) => FlushState::Holding { until: until + RESOLVE_TIME, hold },
+                None => FlushState::Delayed { until: until + RESOLVE_TIME },
             };
-            (exposure.until()? < until).then_some((stored.id, later))
+            (flush_state.until()? < until).then_some((stored.id, later))
         };
 
         let states = self.of_entry(set).filter(|_| !muting.is_empty());
         let steps = states.map(|state| {
-            let muted = state.unseen.iter().filter_map(|(slot, it)| postponed(*slot, it.exposure));
+            let muted =
+                state.unflushed.iter().filter_map(|(slot, it)| postponed(*slot, it.flush_state));
             LateStep::Set(state.destination.clone(), muted.collect())
         });
         steps.collect()

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::state::{Exposure, Hold, Unseen};
+use super::state::{FlushState, Hold, Unflushed};
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::forwarding::ledger::gate::CHECK_INTERVAL;
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
@@ -34,7 +34,7 @@ pub(in crate::engine::forwarding) enum Late {
 }
 
 impl Ledger {
-    /// When the firing has ended, or will. A kept event is sent as new instead, and a rule's alert
+    /// When the firing has ended, or will. An open-ended event is sent as new instead, and a rule's alert
     /// has no end until it has timed out.
     pub(super) fn end_of(
         &self,
@@ -44,21 +44,21 @@ impl Ledger {
     ) -> Option<Timestamp> {
         let has_end = match (stored.phase, stored.origin) {
             (Change::Resolved, _) => return self.ended.get(stored.id).map(|it| it.ended_at),
-            (_, Origin::Event { .. }) => !self.keeps(slot),
+            (_, Origin::Event { .. }) => !self.tracks_timeout(slot),
             (_, Origin::RuleEngine) => !stored.fires(Audience::Alertmanagers, now),
             (_, Origin::Switch | Origin::Backup) => false,
         };
         has_end.then(|| stored.end(Audience::Sender))
     }
 
-    /// Returns true if an unseen firing of the alert may have to be delivered late.
-    pub(in crate::engine) fn may_owe(
+    /// Returns true if an unflushed firing of the alert may have to be delivered late.
+    pub(in crate::engine) fn may_deliver_late(
         &self,
         now: Timestamp,
         slot: AlertSlot,
         stored: &StoredAlert,
     ) -> bool {
-        self.is_unseen(slot) && self.end_of(now, slot, stored).is_some()
+        self.is_unflushed(slot) && self.end_of(now, slot, stored).is_some()
     }
 
     /// The firings that have ended, each with an Alertmanager that has yet to get it.
@@ -68,48 +68,48 @@ impl Ledger {
         now: Timestamp,
     ) -> impl Iterator<Item = (&'a Arc<Alert>, &'a Destination)> {
         self.destinations.iter().enumerate().flat_map(move |(index, state)| {
-            let unsent = state.unseen.iter().filter(|(_, it)| it.exposure.until().is_none());
+            let unsent = state.unflushed.iter().filter(|(_, it)| it.flush_state.until().is_none());
             unsent.filter_map(move |(slot, _)| {
                 let stored = alerts.at(*slot)?;
-                let (unseen, end) = self.ended_late(now, index, *slot, stored)?;
-                let is_due = !self.is_too_short(now, index, stored, unseen.fired_at..end);
+                let (unflushed, end) = self.ended_late(now, index, *slot, stored)?;
+                let is_due = !self.is_too_short(now, index, stored, unflushed.fired_at..end);
                 is_due.then_some((&stored.alert, &state.destination))
             })
         })
     }
 
     /// The firing's states at this Alertmanager, and at those of its entry that work.
-    fn exposures(&self, index: usize, slot: AlertSlot) -> impl Iterator<Item = Exposure> {
+    fn flush_states(&self, index: usize, slot: AlertSlot) -> impl Iterator<Item = FlushState> {
         let own = &self.destinations[index].destination;
         let working =
             self.of_entry(own.set).filter(move |it| it.health.works() || it.destination == *own);
-        working.filter_map(move |state| state.exposure(slot))
+        working.filter_map(move |state| state.flush_state(slot))
     }
 
-    /// An unseen firing that has ended and is late, with its end.
+    /// An unflushed firing that has ended and is late, with its end.
     pub(super) fn ended_late(
         &self,
         now: Timestamp,
         index: usize,
         slot: AlertSlot,
         stored: &StoredAlert,
-    ) -> Option<(Unseen, Timestamp)> {
+    ) -> Option<(Unflushed, Timestamp)> {
         if stored.fires(Audience::Alertmanagers, now) {
             return None;
         }
 
-        let unseen = *self.destinations[index].unseen.get(&slot)?;
+        let unflushed = *self.destinations[index].unflushed.get(&slot)?;
         let end = self.end_of(now, slot, stored)?;
         let entry = self.of_entry(self.destinations[index].destination.set);
         let mut working = entry.filter(|it| it.health.works());
-        let is_seen = working.any(|state| match state.exposure(slot) {
+        let is_flushed = working.any(|state| match state.flush_state(slot) {
             // Its resolve's status shows a restart. A late copy would undo a direct sender's resolve.
-            Some(Exposure::Delayed { until }) => {
+            Some(FlushState::Delayed { until }) => {
                 until <= end && !state.process.is_restart_undetectable()
             }
-            exposure => exposure.is_some_and(Exposure::is_on_time),
+            flush_state => flush_state.is_some_and(FlushState::is_on_time),
         });
-        (!is_seen).then_some((unseen, end))
+        (!is_flushed).then_some((unflushed, end))
     }
 
     /// Returns true if the firing could not have paged a new group. Without Alertmanager's routes, that
@@ -146,25 +146,26 @@ impl Ledger {
         }
 
         let state = &self.destinations[index];
-        let (Unseen { fired_at, exposure }, end) = self.ended_late(now, index, slot, stored)?;
-        let Some(hold) = exposure.hold() else {
+        let (Unflushed { fired_at, flush_state }, end) =
+            self.ended_late(now, index, slot, stored)?;
+        let Some(hold) = flush_state.hold() else {
             // The resolve of a short firing need not wait for the review.
             return (!self.is_too_short(now, index, stored, fired_at..end)).then_some(Late::Waits);
         };
 
-        let until = self.exposures(index, slot).filter_map(Exposure::until).min();
+        let until = self.flush_states(index, slot).filter_map(FlushState::until).min();
         let until = until.unwrap_or_else(|| state.process.flushed_by(now, hold.length()));
-        let is_shown = exposure.until().is_some();
-        let is_unsent = !is_shown || state.progress(slot).is_unsent();
+        let was_accepted = flush_state.until().is_some();
+        let is_unsent = !was_accepted || state.progress(slot).is_unsent();
         let is_due = match stored.phase {
             Change::Firing => is_unsent && now < until,
             // At the end of the hold, one more request shows that the Alertmanager has run throughout.
-            Change::Resolved => is_unsent || exposure.until().is_some_and(|own| own <= now),
+            Change::Resolved => is_unsent || flush_state.until().is_some_and(|own| own <= now),
         };
 
         // The gate may hold an inhibitor's resolve for minutes, so it times out or is ended here. Only
         // an end in the past shortens an alert that Alertmanager has.
-        let ends_at = if hold == Hold::Inhibitor && is_shown {
+        let ends_at = if hold == Hold::Inhibitor && was_accepted {
             end
         } else if stored.phase == Change::Firing || hold == Hold::Inhibitor {
             until.max(now + Hold::Inhibitor.length())
@@ -173,10 +174,10 @@ impl Ledger {
         };
 
         // A replica that gets the resolve later than another would open the incident again.
-        let would_outlast = !is_shown
+        let would_outlast = !was_accepted
             && stored.phase == Change::Resolved
             && state.gate.reasons(now).next().is_some()
-            && self.exposures(index, slot).any(|it| it.until().is_some());
+            && self.flush_states(index, slot).any(|it| it.until().is_some());
 
         // The first request after an outage has the alerts that really fire. Without the status, the
         // forwarder cannot check whether the alert fires again.
@@ -184,7 +185,7 @@ impl Ledger {
 
         // Alone in its group at a restarted Alertmanager, it would close that incident when it ends.
         let would_be_alone = || {
-            !is_shown
+            !was_accepted
                 && now < state.process.refilled_at + RESEND_TIME
                 && state.gate.has(GateReason::Restart, now)
                 && self.lacks_group(index, stored)
@@ -201,7 +202,7 @@ impl Ledger {
         (slot, stored): (AlertSlot, &StoredAlert),
         ends_at: Timestamp,
     ) -> Option<Accepted> {
-        let (unseen, ended_at) = self.ended_late(now, index, slot, stored)?;
+        let (unflushed, ended_at) = self.ended_late(now, index, slot, stored)?;
         let firing = match self.ended.get(stored.id).filter(|_| stored.phase == Change::Resolved) {
             Some(ended) => ended.restore(&stored.alert),
             None => Alert::clone(&stored.alert),
@@ -212,7 +213,7 @@ impl Ledger {
             Lateness::Ended(ended_at)
         };
 
-        let starts_at = firing.starts_at.min(unseen.fired_at);
+        let starts_at = firing.starts_at.min(unflushed.fired_at);
         let alert = Alert { starts_at, ends_at, timeout: false, ..firing }.marked_late(lateness);
         Some(Accepted {
             id: stored.id,
@@ -231,23 +232,23 @@ impl Ledger {
         index: usize,
         alerts: &Alerts,
     ) -> Option<Duration> {
-        let next = |(&slot, unseen): (&AlertSlot, &Unseen)| {
+        let next = |(&slot, unflushed): (&AlertSlot, &Unflushed)| {
             let end = self.end_of(now, slot, alerts.at(slot)?)?;
             if now < end {
-                return (end < unseen.exposure.until()?).then(|| end.since(now));
+                return (end < unflushed.flush_state.until()?).then(|| end.since(now));
             }
-            let until = self.exposures(index, slot).filter_map(Exposure::until).min();
+            let until = self.flush_states(index, slot).filter_map(FlushState::until).min();
             let left = until.map_or(Duration::ZERO, |until| until.since(now));
             Some(left.clamp(CHECK_INTERVAL, REVIEW_INTERVAL))
         };
         let state = &self.destinations[index];
         let routing = self.routing(state.destination.set);
         let mutes =
-            state.overstaying(now, alerts).any(|it| routing.is_inhibitor(&it.0.alert.labels));
-        let unseen = state.unseen.iter().filter(|(_, it)| !it.exposure.is_on_time());
+            state.prolonged_events(now, alerts).any(|it| routing.is_inhibitor(&it.0.alert.labels));
+        let unflushed = state.unflushed.iter().filter(|(_, it)| !it.flush_state.is_on_time());
         let earlier =
             state.ends.earlier.values().any(|it| it.is_active()).then_some(CHECK_INTERVAL);
-        unseen.filter_map(next).chain(mutes.then_some(REVIEW_INTERVAL)).chain(earlier).min()
+        unflushed.filter_map(next).chain(mutes.then_some(REVIEW_INTERVAL)).chain(earlier).min()
     }
 }
 

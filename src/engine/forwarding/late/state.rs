@@ -11,7 +11,7 @@
 //! | any | The Alertmanager restarts | `Unsent` |
 //! | any | The same process responds after `until` | Done, for the entry |
 //! | `OnTime` | Its resolve is accepted | Done, for the entry |
-//! | any | It is rejected, dropped, muted, withdrawn, too short or too old | Given up |
+//! | any | It is rejected, dropped, muted, withdrawn, too short or too old | Dropped |
 //!
 //! These are a firing's transitions, and `resolves` has those of its end. Records and snapshots store
 //! these types, so their fields and variants are part of the journal format.
@@ -22,16 +22,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{AlertId, Destination, Timestamp};
 
-/// A firing that may not have been flushed.
+/// A firing that may not have been flushed, and so may not have paged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Unseen {
+pub(crate) struct Unflushed {
     pub(crate) fired_at: Timestamp,
-    pub(crate) exposure: Exposure,
+    pub(crate) flush_state: FlushState,
 }
 
 /// Whether the running process has the change. By `until`, its group has been flushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Exposure {
+pub(crate) enum FlushState {
     Unsent,
     /// It arrived as it would have without any fault.
     OnTime {
@@ -49,7 +49,7 @@ pub(crate) enum Exposure {
     },
 }
 
-/// How long a firing that has ended is shown.
+/// How long a firing that has ended is sent as firing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Hold {
     Flush(Duration),
@@ -62,7 +62,7 @@ pub(crate) enum Hold {
 pub(crate) enum LateStep {
     /// Late delivery is on or off. Firings are tracked only from then on.
     Switch(bool),
-    Set(Destination, Vec<(AlertId, Exposure)>),
+    Set(Destination, Vec<(AlertId, FlushState)>),
     /// These firings are not delivered late to this Alertmanager.
     GiveUp(Destination, Vec<AlertId>),
     /// Nor to any other of its entry.
@@ -73,7 +73,7 @@ pub(crate) enum LateStep {
     Lost(Destination, Vec<AlertId>),
     /// It has their latest states again.
     Regained(Destination, Vec<AlertId>),
-    /// It is owed nothing more for their incidents.
+    /// It needs nothing more to close their incidents.
     Closed(Destination, Vec<AlertId>),
 }
 
@@ -86,7 +86,7 @@ impl Hold {
     }
 }
 
-impl Exposure {
+impl FlushState {
     pub(super) fn until(self) -> Option<Timestamp> {
         match self {
             Self::Unsent | Self::Owed(_) => None,

@@ -13,7 +13,7 @@ const DOWNTIME_MARGIN: Duration = Duration::from_secs(10);
 
 impl Engine {
     /// Follows `--alertmanager.late-max-age` at startup. Earlier records do not show which firings
-    /// were seen, so after an upgrade those are not tracked.
+    /// were flushed, so after an upgrade those are not tracked.
     pub(in crate::engine) fn switch_late_delivery(&mut self, now: Timestamp) {
         let is_on = !self.limits.late_max_age.is_zero();
         if is_on != self.ledger.tracks_since.is_some() {

@@ -4,11 +4,11 @@ use std::collections::HashMap;
 
 use super::Ledger;
 use super::gate::{AwaitedGroup, FLUSH_MARGIN, Gate};
-use super::passage::Passage;
+use super::gate_check::GateCheck;
 use super::recipient::Recipient;
 use super::state::DestinationState;
 use crate::engine::backup::need::timeouts::Timeouts;
-use crate::engine::forwarding::late::state::Exposure;
+use crate::engine::forwarding::late::state::FlushState;
 use crate::engine::forwarding::routing::GroupKey;
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ends::Audience;
@@ -18,28 +18,28 @@ use crate::model::{Contact, Destination, GateReason, Timestamp};
 impl Ledger {
     /// The gate for a request with these alerts, sorted by slot. Without any, the order of the backlog
     /// keeps resolves behind the firings.
-    pub(super) fn passage(
+    pub(super) fn gate_check(
         &self,
         now: Timestamp,
         index: usize,
         to: &Contact,
         request: Option<&[AlertSlot]>,
         alerts: &Alerts,
-    ) -> Passage<'_> {
+    ) -> GateCheck<'_> {
         let state = &self.destinations[index];
         let is_due_firing = |it: &(AlertSlot, &StoredAlert)| self.lacks_firing(now, index, to, *it);
 
         // Until the Alertmanager accepts a request, the next one may be the first to arrive.
         let may_lack_firing = || to.is_away && alerts.slots().any(|it| is_due_firing(&it));
-        let shut = (may_lack_firing().then_some(GateReason::Return))
+        let holds_all = (may_lack_firing().then_some(GateReason::Return))
             .or_else(|| to.is_unidentified.then_some(GateReason::UnknownProcess));
 
-        let earliest_firing = request.filter(|_| shut.is_none()).and_then(|request| {
+        let earliest_firing = request.filter(|_| holds_all.is_none()).and_then(|request| {
             let others = state.pending_firings().filter(|it| request.binary_search(it).is_err());
             let others = others.filter_map(|slot| Some((slot, alerts.at(slot)?)));
             others.filter(is_due_firing).map(|(_, stored)| stored.changed).min()
         });
-        Passage { ledger: self, index, now, shut, earliest_firing }
+        GateCheck { ledger: self, index, now, holds_all, earliest_firing }
     }
 
     fn lacks_firing(
@@ -139,7 +139,8 @@ impl Ledger {
 
         let has_awaited =
             gate.awaits(now).is_some() && alerts.slots().any(|(slot, _)| is_awaited(slot));
-        let has_late = || state.unseen.values().any(|it| matches!(it.exposure, Exposure::Owed(_)));
+        let has_late =
+            || state.unflushed.values().any(|it| matches!(it.flush_state, FlushState::Owed(_)));
         if has_awaited && gate.groups.is_none() && (has_late() || resolves().next().is_some()) {
             gate.groups = self.awaited_groups(index, alerts);
         }

@@ -7,9 +7,9 @@ use super::gate::{CHECK_INTERVAL, GROUPING_DELAY};
 use super::recipient::Recipient;
 use super::state::MAX_QUEUE_TIME;
 use crate::engine::backup::need::timeouts::Timeouts;
-use crate::engine::forwarding::late::resolves::may_linger;
+use crate::engine::forwarding::late::resolves::may_ignore_resolve;
 use crate::engine::forwarding::late::sending::Late;
-use crate::engine::forwarding::late::state::Exposure;
+use crate::engine::forwarding::late::state::FlushState;
 use crate::engine::forwarding::routing::MAX_HOLD;
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ends::Audience;
@@ -50,11 +50,11 @@ impl Ledger {
             return true;
         }
 
-        // `late` decides what follows a timeout. That of a kept event starts only at the Alertmanager.
+        // `late` decides what follows a timeout. That of an open-ended event starts only at the Alertmanager.
         if !stored.fires(Audience::Alertmanagers, now)
             || (alert.timeout && stored.end(Audience::Sender) <= now)
         {
-            return state.keeps(slot)
+            return state.tracks_timeout(slot)
                 && self.known_timeout(index, slot, stored).is_none_or(|at| now < at);
         }
 
@@ -112,7 +112,7 @@ impl Ledger {
         let Some(index) = self.index_of(destination) else { return PendingAlerts::default() };
         self.open_gate(now, index, to, (grace, timeouts), alerts);
 
-        let passage = self.passage(now, index, to.contact, None, alerts);
+        let gate_check = self.gate_check(now, index, to.contact, None, alerts);
         let (mut due, mut held) = (Vec::new(), None);
         for (slot, stored) in alerts.slots() {
             if let Some(late) = self.late(now, index, to.contact, slot, stored) {
@@ -124,7 +124,7 @@ impl Ledger {
             if !self.is_due(index, *healthy_since, slot, stored, now) {
                 continue;
             }
-            match passage.holds(slot, stored) {
+            match gate_check.holds(slot, stored) {
                 Some(reason) => held = Some(reason),
                 None => due.push((self.rank(now, index, fetch, slot, stored), stored.id)),
             }
@@ -138,7 +138,7 @@ impl Ledger {
         let interval =
             if fetch.refill == Refill::Nothing { CHECK_INTERVAL } else { GROUPING_DELAY };
         let late = self.next_late_check(now, index, alerts).map(Held::for_late_firing);
-        let held = Held::both(passage.report(held, interval), late);
+        let held = Held::both(gate_check.report(held, interval), late);
         let alerts = due.into_iter().map(|((urgency, _), id)| (id, urgency)).collect();
         PendingAlerts { alerts, left, held }
     }
@@ -209,8 +209,9 @@ impl Ledger {
             let is_late = stored.is_event() && self.is_late(index, works_since, slot, stored, now);
             // An event that is not on time may end before it is notified, which no push announces.
             has_late |= stored.fixed_end().is_some()
-                && state.unseen.get(&slot).is_some_and(|it| {
-                    it.exposure == Exposure::Unsent && !state.is_prompt(now, it.fired_at, MAX_HOLD)
+                && state.unflushed.get(&slot).is_some_and(|it| {
+                    it.flush_state == FlushState::Unsent
+                        && !state.is_prompt(now, it.fired_at, MAX_HOLD)
                 });
             states.push(Accepted {
                 id: stored.id,
@@ -224,7 +225,9 @@ impl Ledger {
         states.extend(ended);
         let routing = self.routing(state.destination.set);
         has_late |= to.may_list
-            && resolves.iter().any(|(slot, it)| state.is_pending(*slot) && may_linger(routing, it));
+            && resolves
+                .iter()
+                .any(|(slot, it)| state.is_pending(*slot) && may_ignore_resolve(routing, it));
         states.extend(resolves.into_iter().map(|(slot, stored)| Accepted {
             change: state.is_pending(slot).then_some(stored.phase),
             ..self.resolve_state(stored, state.resolve_kind(slot, stored), to.is_tocsin)
@@ -249,10 +252,11 @@ impl Ledger {
 
         let mut slots = Vec::from_iter(due.iter().map(|(slot, _)| *slot));
         slots.sort_unstable();
-        let passage = self.passage(now, index, to, Some(&slots), alerts);
-        let reason = due.iter().filter_map(|(slot, stored)| passage.holds(*slot, stored)).min()?;
-        due.retain(|(slot, stored)| passage.holds(*slot, stored).is_none());
-        passage.report(Some(reason), CHECK_INTERVAL)
+        let gate_check = self.gate_check(now, index, to, Some(&slots), alerts);
+        let reason =
+            due.iter().filter_map(|(slot, stored)| gate_check.holds(*slot, stored)).min()?;
+        due.retain(|(slot, stored)| gate_check.holds(*slot, stored).is_none());
+        gate_check.report(Some(reason), CHECK_INTERVAL)
     }
 
     /// The state to send. An event without `endsAt` gets its timeout from the Alertmanager, and usually

@@ -6,8 +6,8 @@
 
 use super::Ledger;
 use super::lost_events::Loss;
-use super::state::{DestinationState, Kept};
-use crate::engine::forwarding::late::state::{Exposure, Unseen};
+use super::state::{DestinationState, EventTimeout};
+use crate::engine::forwarding::late::state::{FlushState, Unflushed};
 use crate::engine::store::alerts::{Alerts, Origin};
 use crate::engine::store::ends::Audience;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Expiry, Timestamp};
@@ -32,10 +32,10 @@ impl Ledger {
         let is_undiscovered = |state: &DestinationState| {
             active.iter().any(|new| new.url.is_empty() && new.set == state.destination.set)
         };
-        let (kept, mut gone): (Vec<_>, Vec<_>) = std::mem::take(&mut self.destinations)
+        let (remaining, mut gone): (Vec<_>, Vec<_>) = std::mem::take(&mut self.destinations)
             .into_iter()
             .partition(|state| active.contains(&state.destination) || is_undiscovered(state));
-        self.destinations = kept;
+        self.destinations = remaining;
 
         let is_new = |new: &&Destination| {
             !self.of_entry(new.set).any(|state| new.url.is_empty() || state.destination == **new)
@@ -172,18 +172,20 @@ impl Ledger {
             }
 
             if is_first && state.is_pending(slot) && stored.is_open_ended() {
-                state.kept.insert(slot, Kept::Unsent);
+                state.timeouts.insert(slot, EventTimeout::Unsent);
             }
             for peer in self.of_entry(new.set) {
-                if peer.keeps(slot) {
-                    state.kept.insert(slot, Kept::Unsent);
+                if peer.tracks_timeout(slot) {
+                    state.timeouts.insert(slot, EventTimeout::Unsent);
                 }
                 // A late firing is sent only where its resolve follows.
-                let unseen = peer.unseen.get(&slot);
-                if let Some(unseen) =
-                    unseen.filter(|_| stored.phase == Change::Firing || state.is_pending(slot))
+                let unflushed = peer.unflushed.get(&slot);
+                if let Some(unflushed) =
+                    unflushed.filter(|_| stored.phase == Change::Firing || state.is_pending(slot))
                 {
-                    state.unseen.insert(slot, Unseen { exposure: Exposure::Unsent, ..*unseen });
+                    state
+                        .unflushed
+                        .insert(slot, Unflushed { flush_state: FlushState::Unsent, ..*unflushed });
                 }
                 // It may get the peer's log, and outlive that peer.
                 if peer.progress(slot).is_open() {
@@ -217,7 +219,7 @@ fn same_urls(
     pairs
 }
 
-/// A state that is owed all that any of the `predecessors` was.
+/// A state with all that is pending at any of the `predecessors`.
 fn merged<'a>(
     new: &Destination,
     predecessors: impl Iterator<Item = &'a DestinationState>,
@@ -227,14 +229,14 @@ fn merged<'a>(
         for (slot, progress) in (0..).zip(&old.progress) {
             *state.progress_mut(slot) = state.progress(slot).merged(*progress);
         }
-        for (slot, unseen) in &old.unseen {
-            if unseen.exposure == Exposure::Unsent || !state.unseen.contains_key(slot) {
-                state.unseen.insert(*slot, *unseen);
+        for (slot, unflushed) in &old.unflushed {
+            if unflushed.flush_state == FlushState::Unsent || !state.unflushed.contains_key(slot) {
+                state.unflushed.insert(*slot, *unflushed);
             }
         }
-        for (slot, kept) in &old.kept {
-            if *kept == Kept::Unsent || !state.keeps(*slot) {
-                state.kept.insert(*slot, *kept);
+        for (slot, event) in &old.timeouts {
+            if *event == EventTimeout::Unsent || !state.tracks_timeout(*slot) {
+                state.timeouts.insert(*slot, *event);
             }
         }
         state.late_at = state.late_at.max(old.late_at);

@@ -65,24 +65,24 @@ pub(super) enum AwaitedGroup {
 
 impl Gate {
     /// A running hold is never shortened.
-    fn shut(&mut self, reason: GateReason, until: Timestamp) {
+    fn close(&mut self, reason: GateReason, until: Timestamp) {
         self.groups = None;
         self.limits.entry(reason).and_modify(|it| *it = until.max(*it)).or_insert(until);
     }
 
     pub(super) fn on_lost_firings(&mut self, now: Timestamp) {
-        self.shut(GateReason::Restart, now + MAX_HOLD_AFTER_RESTART - FLUSH_MARGIN);
+        self.close(GateReason::Restart, now + MAX_HOLD_AFTER_RESTART - FLUSH_MARGIN);
     }
 
     pub(super) fn on_return(&mut self, now: Timestamp) {
-        self.shut(GateReason::Return, now + MAX_HOLD);
+        self.close(GateReason::Return, now + MAX_HOLD);
     }
 
     /// Other senders can reach a new process `since` then. A direct push would have `failed_at` that time.
     pub(super) fn on_new_process(&mut self, since: Timestamp, failed_at: Timestamp) {
         self.stale_until = (since - Duration::from_nanos(1)).max(failed_at);
         self.resent_by = self.resent_by.max(since + RESEND_TIME);
-        self.shut(GateReason::OtherSenders, self.resent_by);
+        self.close(GateReason::OtherSenders, self.resent_by);
     }
 
     pub(super) fn awaits_other_senders(&self, now: Timestamp) -> bool {

@@ -23,7 +23,7 @@ const MAX_LABEL_SETS_PER_NAME: usize = 100;
 pub enum Loss {
     /// It had both times in the past, as when a script writes its local time as UTC.
     ArrivedEnded,
-    /// It ended or was given up while it waited.
+    /// It ended or was dropped while it waited.
     Undelivered,
     Rejected,
 }

@@ -13,7 +13,7 @@
 //! | the alert fires again | superseded or unnoticed |
 //! | the alert resolved a minute ago | a firing is superseded or unnoticed |
 //! | a firing alert's `endsAt` passes | expired (too late) or unnoticed |
-//! | either of those, but the firing is kept or may be delivered late | none yet |
+//! | either of those, but the firing is open-ended or may be delivered late | none yet |
 //! | a resolve is older than `StoreLimits::end_expiry`, and an event's firing would be over | expired (too late) |
 //! | the Alertmanager is removed, and its entry has others | superseded |
 //! | the Alertmanager restarts, and another has accepted the direct firing | superseded |
@@ -22,21 +22,21 @@
 //! An *entry* is one item of `alertmanagers` in `prometheus.yml`. A firing is *unnoticed* if no
 //! Alertmanager of the entry has accepted it.
 //!
-//! An entry always has a state. When its last Alertmanager disappears, that state is kept for the
+//! An entry always has a state. When its last Alertmanager disappears, that state passes to the
 //! next one. Until it discovers its first, a destination with an empty URL holds the pending
 //! changes.
 //!
 //! An *event* is an alert that only tocsin can resend, such as a script's. [`refill`] sends it again
-//! to a restarted Alertmanager. [`kept`] has the rules for one without `endsAt`.
+//! to a restarted Alertmanager. [`open_ended`] has the rules for one without `endsAt`.
 
 mod awaited;
 mod backlog;
 mod discovery;
 pub(super) mod gate;
+mod gate_check;
 pub(super) mod health;
-mod kept;
 pub(crate) mod lost_events;
-mod passage;
+mod open_ended;
 pub(super) mod process;
 pub(crate) mod progress;
 pub(crate) mod recipient;
@@ -59,7 +59,7 @@ use self::state::DestinationState;
 use self::unnoticed::Unnoticed;
 use super::late::ended::Ended;
 use super::late::only_paths::OnlyPaths;
-use super::late::state::{Exposure, Unseen};
+use super::late::state::{FlushState, Unflushed};
 use super::routing::Routing;
 use crate::engine::store::alerts::{AlertSlot, Alerts, PutResult, StoredAlert};
 use crate::engine::store::constant_rules::ConstantRules;
@@ -194,8 +194,8 @@ impl Ledger {
         self.of_entry(set).filter(|state| state.progress(slot).has_accepted_firing()).count()
     }
 
-    /// Ends an alert's pending firing wherever it is not kept. It gets `noticed`, or counts as
-    /// unnoticed.
+    /// Ends an alert's pending firing unless it is an open-ended event that has yet to time out. It gets
+    /// `noticed`, or counts as unnoticed.
     fn close_firing(
         &mut self,
         now: Timestamp,
@@ -205,7 +205,7 @@ impl Ledger {
     ) {
         for index in 0..self.destinations.len() {
             let state = &self.destinations[index];
-            if !state.progress(slot).is_pending(Change::Firing) || state.keeps(slot) {
+            if !state.progress(slot).is_pending(Change::Firing) || state.tracks_timeout(slot) {
                 continue;
             }
 
@@ -256,9 +256,9 @@ impl Ledger {
 
         self.destinations.iter_mut().for_each(|state| state.accept(slot, change));
         if stored.is_open_ended() {
-            self.keep(slot, stored);
+            self.track_timeout(slot, stored);
         } else if put.previous.as_ref().is_some_and(|it| it.timeout) {
-            self.destinations.iter_mut().for_each(|state| _ = state.kept.remove(&slot));
+            self.destinations.iter_mut().for_each(|state| _ = state.timeouts.remove(&slot));
         }
         if change.is_none() && stored.phase == Change::Resolved {
             self.review_repeated_resolve(slot, stored);
@@ -459,7 +459,7 @@ impl Ledger {
         now: Timestamp,
     ) {
         let end_expiry = limits.end_expiry;
-        self.expire_kept(alerts, end_expiry, grace, now);
+        self.expire_timeouts(alerts, end_expiry, grace, now);
         self.expire_ends(alerts, end_expiry, now);
         self.expire_firings(alerts, limits.late_max_age, now);
         self.expire_removed(alerts, now);
@@ -474,7 +474,7 @@ impl Ledger {
             let resolved_for = now.since(stored.resolved_at());
             let is_valid_there = self.ended.get(stored.id).is_some_and(|it| now < it.valid_until);
             match stored.phase {
-                _ if self.may_owe(now, slot, stored) => {}
+                _ if self.may_deliver_late(now, slot, stored) => {}
                 Change::Firing => self.close_firing(now, alerts, slot, too_late),
                 Change::Resolved if resolved_for >= end_expiry && !is_valid_there => {
                     self.close_firing(now, alerts, slot, ChangeOutcome::Superseded);
@@ -503,9 +503,8 @@ impl Ledger {
             state.health = Health::at_startup(now);
 
             // A delayed firing whose hold has run out unconfirmed may have spent it in an outage.
-            let is_overdue =
-                |it: &Unseen| matches!(it.exposure, Exposure::Delayed { until } if until <= now);
-            if state.unseen.values().any(is_overdue) {
+            let is_overdue = |it: &Unflushed| matches!(it.flush_state, FlushState::Delayed { until } if until <= now);
+            if state.unflushed.values().any(is_overdue) {
                 state.health.note_outage(Timestamp::ZERO);
             }
         }
@@ -530,8 +529,8 @@ impl Ledger {
         alerts: &Alerts,
     ) {
         for state in &mut self.destinations {
-            state.unseen.remove(&slot);
-            state.kept.remove(&slot);
+            state.unflushed.remove(&slot);
+            state.timeouts.remove(&slot);
             state.ends.forget(slot);
         }
         self.close_firing(now, alerts, slot, outcome);

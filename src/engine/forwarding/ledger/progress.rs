@@ -5,7 +5,7 @@
 //!
 //! | State | Begins when | Ends when |
 //! |---|---|---|
-//! | Firing pending | It fires, or a kept event is renewed | The firing gets its outcome |
+//! | Firing pending | It fires, or an open-ended event is renewed | The firing gets its outcome |
 //! | Resolve pending | It resolves | The resolve gets its outcome |
 //! | Firing accepted | The firing is delivered | It fires again |
 //! | Change accepted | Its latest change is delivered | It changes, is rejected or is renewed |

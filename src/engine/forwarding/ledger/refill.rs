@@ -105,8 +105,8 @@ impl Ledger {
         stored: &StoredAlert,
         now: Timestamp,
     ) -> Need {
-        let fires =
-            stored.fires(Audience::Alertmanagers, now) || self.destinations[index].keeps(slot);
+        let fires = stored.fires(Audience::Alertmanagers, now)
+            || self.destinations[index].tracks_timeout(slot);
         if fires { Need::Firing } else { Need::Nothing }
     }
 

@@ -10,16 +10,17 @@ use super::health::Health;
 use super::process::Process;
 use super::progress::Progress;
 use crate::engine::forwarding::late::ends::Ends;
-use crate::engine::forwarding::late::state::Unseen;
+use crate::engine::forwarding::late::state::Unflushed;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{Balance, Change, ChangeOutcome, Destination, Timestamp};
 
 /// An alert that has waited longer than this is not on time.
 pub(super) const MAX_QUEUE_TIME: Duration = Duration::from_secs(10);
 
-/// A [kept event](super::kept) at one Alertmanager. Snapshots store it, so its variants are part of the journal format.
+/// When an [open-ended event](super::open_ended) times out at one Alertmanager. Snapshots store it, so its
+/// variants are part of the journal format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Kept {
+pub(crate) enum EventTimeout {
     Unsent,
     Until(Timestamp),
 }
@@ -32,8 +33,8 @@ pub(crate) struct DestinationState {
     pub(crate) balance: Balance,
     /// By slot.
     pub(in crate::engine::forwarding) progress: Vec<Progress>,
-    pub(crate) unseen: BTreeMap<AlertSlot, Unseen>,
-    pub(crate) kept: BTreeMap<AlertSlot, Kept>,
+    pub(crate) unflushed: BTreeMap<AlertSlot, Unflushed>,
+    pub(crate) timeouts: BTreeMap<AlertSlot, EventTimeout>,
     /// When it last accepted a firing that had ended.
     pub(crate) late_at: Timestamp,
 
@@ -50,8 +51,8 @@ impl DestinationState {
             destination,
             balance,
             progress: Vec::new(),
-            unseen: BTreeMap::new(),
-            kept: BTreeMap::new(),
+            unflushed: BTreeMap::new(),
+            timeouts: BTreeMap::new(),
             late_at: Timestamp::ZERO,
             health: Health::default(),
             process: Process::default(),
@@ -161,12 +162,12 @@ impl DestinationState {
     }
 
     pub(super) fn set_clock_back(&mut self, by: Duration) {
-        for unseen in self.unseen.values_mut() {
-            unseen.fired_at = unseen.fired_at - by;
-            unseen.exposure.set_clock_back(by);
+        for unflushed in self.unflushed.values_mut() {
+            unflushed.fired_at = unflushed.fired_at - by;
+            unflushed.flush_state.set_clock_back(by);
         }
-        for kept in self.kept.values_mut() {
-            if let Kept::Until(timeout) = kept {
+        for event in self.timeouts.values_mut() {
+            if let EventTimeout::Until(timeout) = event {
                 *timeout = *timeout - by;
             }
         }

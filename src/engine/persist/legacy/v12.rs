@@ -8,7 +8,7 @@ use serde::Deserialize;
 use crate::engine::backup::need::timeouts::Timeouts;
 use crate::engine::engine::Engine;
 use crate::engine::forwarding::late::state;
-use crate::engine::forwarding::ledger::state::Kept;
+use crate::engine::forwarding::ledger::state::EventTimeout;
 use crate::engine::persist::ledger_snapshot;
 use crate::model::{AlertId, Change, Destination, Timestamp};
 
@@ -36,7 +36,7 @@ pub(in crate::engine) struct StoredDestination {
     unseen: BTreeMap<AlertId, (Exposure, bool, Option<Timestamp>)>,
 }
 
-impl From<Exposure> for state::Exposure {
+impl From<Exposure> for state::FlushState {
     fn from(old: Exposure) -> Self {
         match old {
             Exposure::Unsent => Self::Unsent,
@@ -64,15 +64,16 @@ impl From<StoredDestination> for ledger_snapshot::StoredDestination {
         let mut new = Self { late_at: old.late_at, ..Self::default() };
         for (id, (exposure, is_kept, fired_at)) in old.unseen {
             match exposure {
-                Exposure::Unsent if is_kept => new.kept.insert(id, Kept::Unsent),
+                Exposure::Unsent if is_kept => new.timeouts.insert(id, EventTimeout::Unsent),
                 Exposure::Shown(_, timeout, _) if is_kept => {
-                    new.kept.insert(id, Kept::Until(timeout))
+                    new.timeouts.insert(id, EventTimeout::Until(timeout))
                 }
                 _ => None,
             };
-            new.unseen.extend(
-                fired_at
-                    .map(|fired_at| (id, state::Unseen { fired_at, exposure: exposure.into() })),
+            new.unflushed.extend(
+                fired_at.map(|fired_at| {
+                    (id, state::Unflushed { fired_at, flush_state: exposure.into() })
+                }),
             );
         }
         new

@@ -36,7 +36,7 @@ pub(super) fn forget_untracked_firings(engine: &mut Engine) {
     let is_direct = |stored| all.iter().any(|it| direct.carries(stored, it));
     for state in engine.ledger.destinations_mut() {
         state
-            .unseen
+            .unflushed
             .retain(|slot, _| !has_backup && !engine.alerts.at(*slot).is_some_and(is_direct));
     }
 }

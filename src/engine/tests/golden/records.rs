@@ -9,7 +9,7 @@ use crate::engine::backup::missed::closed::{ClosedMiss, Notice};
 use crate::engine::backup::missed::queue::{Queues, State};
 use crate::engine::backup::need::awaited::{EventPage, EventStep};
 use crate::engine::backup::need::overdue::{NewOverdue, OverdueChanges};
-use crate::engine::forwarding::late::state::{Exposure, Hold, LateStep};
+use crate::engine::forwarding::late::state::{FlushState, Hold, LateStep};
 use crate::engine::forwarding::ledger::RecordedOutcome;
 use crate::engine::persist::alerts_record::{AlertEntry, AlertsRecord, EVICTED};
 use crate::engine::persist::delivery_record::DeliveryRecord;
@@ -53,7 +53,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     ];
     samples.extend(outcomes());
     let holds = variants!(Hold: Flush(secs(3)), Inhibitor);
-    let exposures = variants!(Exposure:
+    let flush_states = variants!(FlushState:
         Unsent,
         OnTime { until: at(1) },
         Delayed { until: at(2) },
@@ -62,7 +62,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     );
     let steps = variants!(LateStep:
         Switch(true),
-        Set(destination(), exposures.into_iter().map(|(_, it)| (AlertId(7), it)).collect()),
+        Set(destination(), flush_states.into_iter().map(|(_, it)| (AlertId(7), it)).collect()),
         GiveUp(destination(), vec![AlertId(7)]),
         Finish(destination(), vec![AlertId(7)]),
         Withdraw(vec![AlertId(7)]),

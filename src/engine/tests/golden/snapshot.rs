@@ -20,7 +20,7 @@ use crate::engine::dispatch::flush::{IntegrationRun, RunState};
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::member::GroupMember;
 use crate::engine::dispatch::scheduler::{StoredScheduler, Ticket};
-use crate::engine::forwarding::ledger::state::Kept;
+use crate::engine::forwarding::ledger::state::EventTimeout;
 use crate::engine::persist::codec::Reader;
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::engine::routing::role::Role;
@@ -148,9 +148,11 @@ pub(super) fn engine() -> Engine {
     engine.ledger.only_paths = serde_json::from_value(only_paths).unwrap();
     let state = &mut engine.ledger.destinations_mut()[0];
     state.late_at = at(74);
-    state.unseen.insert(1, serde_json::from_value(json!([at(75), "Unsent"])).unwrap());
-    state.kept =
-        (2..).zip(variants!(Kept: Unsent, Until(at(76)))).map(|(slot, it)| (slot, it.1)).collect();
+    state.unflushed.insert(1, serde_json::from_value(json!([at(75), "Unsent"])).unwrap());
+    state.timeouts = (2..)
+        .zip(variants!(EventTimeout: Unsent, Until(at(76))))
+        .map(|(slot, it)| (slot, it.1))
+        .collect();
     engine.backup.missed.candidates.insert(FiringKey::new(alerts[2].id, at(58)));
     engine.backup.missed.queues = super::records::missed_queues();
     engine.alerts.set_claims(vec![(alerts[0].id, super::records::claim())]);

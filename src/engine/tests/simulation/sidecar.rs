@@ -8,8 +8,8 @@ use tokio::time::sleep;
 
 use super::super::sim::{Answer, START, Sim, secs};
 use super::super::world::{
-    Condition, LateRequests, Passage, Request, Response, STATUS_TIMEOUT, post_result, read_late,
-    status_result,
+    Condition, LateRequests, Request, RequestOutcome, Response, STATUS_TIMEOUT, post_result,
+    read_late, status_result,
 };
 use super::alertmanager::Alertmanager;
 use super::definition;
@@ -99,18 +99,20 @@ impl Upstream {
         self.down.is_none() && !self.condition.is_some_and(Condition::fails_pushes)
     }
 
-    fn passage(&self, request: Request<'_>, now: Timestamp) -> Passage {
-        let passage = Passage::of(self.condition, request, now);
+    fn outcome_of(&self, request: Request<'_>, now: Timestamp) -> RequestOutcome {
+        let outcome = RequestOutcome::of(self.condition, request, now);
         match self.down {
-            None => passage,
-            Some((Downtime::Frozen, _)) => Passage { response: Response::Timeout, ..passage },
-            Some(_) => Passage::blocked(Response::Refused),
+            None => outcome,
+            Some((Downtime::Frozen, _)) => {
+                RequestOutcome { response: Response::Timeout, ..outcome }
+            }
+            Some(_) => RequestOutcome::blocked(Response::Refused),
         }
     }
 
-    pub(super) fn push(&mut self, now: Timestamp, alerts: Vec<Alert>) -> Passage {
-        let passage = self.passage(Request::Post(&alerts), now);
-        let Some(delay) = passage.arrives_after else { return passage };
+    pub(super) fn push(&mut self, now: Timestamp, alerts: Vec<Alert>) -> RequestOutcome {
+        let outcome = self.outcome_of(Request::Post(&alerts), now);
+        let Some(delay) = outcome.arrives_after else { return outcome };
 
         // After three validities of 4m without the alert, its timeout is confirmed, and it gets a resolve.
         let may_be_real = |it: &Alert| now < it.ends_at + Duration::from_mins(8);
@@ -121,7 +123,7 @@ impl Upstream {
         if self.down.is_none() {
             self.advance(now);
         }
-        passage
+        outcome
     }
 }
 
@@ -138,8 +140,8 @@ impl Client {
         Self { number, process: process.clone(), upstream: Arc::clone(upstream) }
     }
 
-    async fn response(&self, passage: Passage, timeout: Duration) -> Response {
-        let (took, response) = passage.within(timeout);
+    async fn response(&self, outcome: RequestOutcome, timeout: Duration) -> Response {
+        let (took, response) = outcome.within(timeout);
         if !took.is_zero() {
             sleep(took).await;
             self.process.runs().await;
@@ -153,7 +155,7 @@ impl Post for Client {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
-            let passage = {
+            let outcome = {
                 let mut upstream = this.upstream.lock().unwrap();
                 if !request.may_connect && !upstream.connected.contains(&this.number) {
                     return Err(PostError::NoConnection);
@@ -167,7 +169,7 @@ impl Post for Client {
                 upstream.push(now, alerts.collect())
             };
 
-            let result = post_result(this.response(passage, request.timeout).await);
+            let result = post_result(this.response(outcome, request.timeout).await);
             result.inspect_err(|_| this.upstream.lock().unwrap().disconnect(this.number))
         })
     }
@@ -180,16 +182,16 @@ impl Post for Client {
         let this = self.clone();
         Box::pin(async move {
             this.process.runs().await;
-            let (passage, started_at) = {
+            let (outcome, started_at) = {
                 let mut upstream = this.upstream.lock().unwrap();
-                let passage = upstream.passage(Request::Get, this.process.now());
-                if passage.response != Response::Refused {
+                let outcome = upstream.outcome_of(Request::Get, this.process.now());
+                if outcome.response != Response::Refused {
                     upstream.connected.insert(this.number);
                 }
-                (passage, upstream.started_at)
+                (outcome, upstream.started_at)
             };
 
-            let response = this.response(passage, timeout.min(STATUS_TIMEOUT)).await;
+            let response = this.response(outcome, timeout.min(STATUS_TIMEOUT)).await;
             status_result(response, Some(started_at))
         })
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::link::{Condition, LateRequests, Passage, Request, Response, read_late};
+use super::link::{Condition, LateRequests, Request, RequestOutcome, Response, read_late};
 use super::maintenance::Maintenance;
 use super::network::with_times;
 use crate::confirm::{
@@ -301,14 +301,19 @@ impl Alertmanager {
     }
 
     /// What happens to a request over a sidecar's link.
-    pub(super) fn passage(&self, sidecar: usize, request: Request<'_>, now: Timestamp) -> Passage {
-        let passage = Passage::of(self.conditions[sidecar], request, now);
-        if passage.arrives_after.is_none() || self.has(Link::Push) {
-            passage
+    pub(super) fn outcome_of(
+        &self,
+        sidecar: usize,
+        request: Request<'_>,
+        now: Timestamp,
+    ) -> RequestOutcome {
+        let outcome = RequestOutcome::of(self.conditions[sidecar], request, now);
+        if outcome.arrives_after.is_none() || self.has(Link::Push) {
+            outcome
         } else if self.has_proxy && self.started_at.is_none() {
-            Passage::blocked(Response::Status(502))
+            RequestOutcome::blocked(Response::Status(502))
         } else {
-            Passage::blocked(Response::Refused)
+            RequestOutcome::blocked(Response::Refused)
         }
     }
 
@@ -340,8 +345,8 @@ impl Alertmanager {
 
     /// A sender pushes once, over the link that tocsin would use.
     pub(crate) fn push_over_link(&mut self, alerts: &[Alert], now: Timestamp) {
-        let passage = self.passage(0, Request::Post(alerts), now);
-        if let Some(delay) = passage.arrives_after.filter(|_| self.is_discovered) {
+        let outcome = self.outcome_of(0, Request::Post(alerts), now);
+        if let Some(delay) = outcome.arrives_after.filter(|_| self.is_discovered) {
             self.post(alerts, now, delay);
         }
     }

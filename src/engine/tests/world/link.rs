@@ -58,14 +58,14 @@ pub(crate) enum Request<'a> {
 
 /// What happens to one request.
 #[derive(Clone, Copy)]
-pub(crate) struct Passage {
+pub(crate) struct RequestOutcome {
     /// When the Alertmanager processes it, if ever.
     pub(crate) arrives_after: Option<Duration>,
     pub(crate) responds_after: Duration,
     pub(crate) response: Response,
 }
 
-impl Passage {
+impl RequestOutcome {
     pub(crate) fn of(condition: Option<Condition>, request: Request<'_>, now: Timestamp) -> Self {
         let has_bad = |alerts: &[Alert]| alerts.iter().any(|it| it.name() == BAD_ALERT);
         match (condition, request) {

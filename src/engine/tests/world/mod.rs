@@ -39,7 +39,7 @@ use std::time::Duration;
 pub(super) use self::alertmanager::{Alertmanager, CUT, ENTRY, Lagging, Link, Skew};
 pub(super) use self::disturbance::{Disturbance, Episode, Order, Part};
 pub(super) use self::link::{
-    BAD_ALERT, Condition, LateRequests, Passage, Request, Response, read_late,
+    BAD_ALERT, Condition, LateRequests, Request, RequestOutcome, Response, read_late,
 };
 pub(super) use self::maintenance::SAVE_INTERVAL;
 pub(super) use self::network::{STATUS_TIMEOUT, post_result, status_result};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::link::{Passage, Request, Response};
+use super::link::{Request, RequestOutcome, Response};
 use super::{Alertmanager, Link};
 use crate::engine::Audience;
 use crate::engine::tests::sim::secs;
@@ -106,10 +106,10 @@ impl Client {
         self.at(url, |it| it.started_at.filter(|_| it.has(Link::Push)))
     }
 
-    fn passage(&self, url: &str, request: Request<'_>) -> Passage {
-        let passage =
-            self.at(url, |it| Some(it.passage(self.sidecar, request, self.process.now())));
-        passage.unwrap_or_else(|| Passage::blocked(Response::Refused))
+    fn outcome_of(&self, url: &str, request: Request<'_>) -> RequestOutcome {
+        let outcome =
+            self.at(url, |it| Some(it.outcome_of(self.sidecar, request, self.process.now())));
+        outcome.unwrap_or_else(|| RequestOutcome::blocked(Response::Refused))
     }
 
     fn note_status(&self, url: Arc<str>, api: Api) {
@@ -145,11 +145,11 @@ impl Client {
     async fn response(
         &self,
         url: &str,
-        passage: Passage,
+        outcome: RequestOutcome,
         status: Option<u16>,
         timeout: Duration,
     ) -> Response {
-        let (process, (took, response)) = (self.listener(url), passage.within(timeout));
+        let (process, (took, response)) = (self.listener(url), outcome.within(timeout));
         if !took.is_zero() {
             self.wait(took).await;
         }
@@ -175,7 +175,8 @@ impl Client {
 
     async fn get(&self, url: &str, timeout: Duration) -> Response {
         self.process.runs().await;
-        self.response(url, self.passage(url, Request::Get), None, timeout.min(STATUS_TIMEOUT)).await
+        self.response(url, self.outcome_of(url, Request::Get), None, timeout.min(STATUS_TIMEOUT))
+            .await
     }
 
     /// The alerts of a request, with the world's times.
@@ -198,10 +199,10 @@ impl Client {
         }
 
         let alerts = self.decode(&url, &request.body);
-        let passage = self.passage(&url, Request::Post(&alerts));
+        let outcome = self.outcome_of(&url, Request::Post(&alerts));
         let arrive = |delay| self.at(&url, |it| it.post(&alerts, now, delay));
-        let status = passage.arrives_after.and_then(arrive);
-        let response = post_result(self.response(&url, passage, status, request.timeout).await)?;
+        let status = outcome.arrives_after.and_then(arrive);
+        let response = post_result(self.response(&url, outcome, status, request.timeout).await)?;
 
         let is_replaced = response.is_web_page || self.replaced.lock().unwrap().contains(&url);
         if response.status == 200 && !is_replaced {

@@ -28,7 +28,7 @@ impl Fixture {
 }
 
 #[test]
-fn a_corrected_clock_moves_the_timeout_of_a_kept_event() {
+fn a_corrected_clock_moves_the_timeout_of_an_open_ended_event() {
     for (restarts_at, resent) in [(290, 1), (310, 0)] {
         let am = to(1, "am");
         let mut fixture = Fixture::with(std::slice::from_ref(&am));
@@ -133,7 +133,7 @@ fn an_event_that_arrives_ended_is_lost_only_if_it_has_an_earlier_start() {
 }
 
 #[test]
-fn only_the_latest_names_of_lost_events_are_kept() {
+fn only_the_latest_names_of_lost_events_are_remembered() {
     let am = to(1, "am");
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     for now in 0..=100 {
@@ -158,7 +158,7 @@ fn only_a_resolve_that_ends_a_firing_after_the_alertmanagers_start_does_not_wait
 }
 
 #[test]
-fn an_accepted_event_is_kept_once_a_repeat_omits_its_end() {
+fn an_accepted_event_is_tracked_once_a_repeat_omits_its_end() {
     let am = to(1, "am");
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, event("a", -5, 60));
@@ -175,7 +175,7 @@ fn an_accepted_event_is_kept_once_a_repeat_omits_its_end() {
 
 /// Alertmanager would read it as a resolve.
 #[test]
-fn a_kept_event_that_gets_an_end_is_not_sent_after_it() {
+fn an_open_ended_event_that_gets_an_end_is_not_sent_after_it() {
     let am = to(1, "am");
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, open_ended(0));
@@ -185,7 +185,7 @@ fn a_kept_event_that_gets_an_end_is_not_sent_after_it() {
 }
 
 #[test]
-fn an_event_that_one_replica_rejects_is_kept_for_the_other() {
+fn an_event_that_one_replica_rejects_stays_pending_for_the_other() {
     let (up, down) = (to(1, "up"), to(1, "down"));
     let mut fixture = Fixture::with(&[up.clone(), down.clone()]);
     fixture.push(0, open_ended(0));
@@ -221,7 +221,7 @@ fn an_event_that_has_waited_in_the_queue_is_sent_without_its_start() {
 }
 
 #[test]
-fn after_a_restart_resolves_wait_for_a_kept_event_that_has_timed_out() {
+fn after_a_restart_resolves_wait_for_an_open_ended_event_that_has_timed_out() {
     let am = to(1, "am");
     let mut fixture = Fixture::with(std::slice::from_ref(&am));
     fixture.push(0, open_ended(0));

@@ -193,7 +193,7 @@ fn a_mute_that_begins_after_the_timeout_only_delays_the_backup() {
 }
 
 #[test]
-fn an_event_whose_silence_ends_before_its_timeout_is_kept_for_the_alertmanager() {
+fn an_event_whose_silence_ends_before_its_timeout_stays_pending_for_the_alertmanager() {
     let mut world = world(true, 1);
     world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);
     world.copy_silence("a", 4 * MINUTE);

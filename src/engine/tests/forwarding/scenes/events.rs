@@ -73,7 +73,7 @@ fn an_event_that_is_silenced_before_its_groups_next_flush_pages_no_one() {
 }
 
 #[test]
-fn a_switch_is_neither_replayed_nor_kept() {
+fn a_switch_is_neither_replayed_nor_sent_after_its_timeout() {
     for (is_accepted, outage) in [(true, 10), (false, 7 * MINUTE)] {
         let mut world = world(false, 1);
         world.sidecar.engine.limits = world.flags.store();

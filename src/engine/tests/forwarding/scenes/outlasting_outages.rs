@@ -154,7 +154,7 @@ fn an_event_goes_to_the_peer_when_the_only_replica_that_has_it_is_removed() {
 }
 
 #[test]
-fn a_repeat_extends_the_time_for_which_an_event_is_kept() {
+fn a_repeat_extends_the_time_for_which_an_event_is_pending() {
     let mut world = world(false, 1);
     world.silence("a", 6 * MINUTE);
     for minute in [0, 4] {
@@ -218,7 +218,7 @@ fn late_events_reach_their_group_before_an_old_alert_flushes_it() {
 }
 
 #[test]
-fn a_full_store_evicts_a_resolved_alert_rather_than_a_kept_event() {
+fn a_full_store_evicts_a_resolved_alert_rather_than_a_pending_event() {
     let mut world = in_outage(1);
     world.sidecar.engine.limits.max_alerts = 2;
     restart(&mut world);
@@ -280,7 +280,7 @@ fn a_full_store_gives_up_an_event_that_has_timed_out_for_a_new_one() {
 }
 
 #[test]
-fn a_rejected_event_is_not_kept() {
+fn a_rejected_event_is_not_retried() {
     let mut world = world(false, 1);
     world.alertmanagers[0].rejects.insert("a", 400);
     world.push(vec![event(&world, "a")]);

@@ -142,7 +142,7 @@ fn a_late_page_is_not_judged_by_default_timers() {
 }
 
 #[test]
-fn a_rules_alert_that_times_out_unseen_is_late() {
+fn a_rules_alert_that_times_out_undelivered_is_late() {
     let faults = [fault(Outage, 50..900), fault(RuleEngineRestart, 200..1000)];
     assert_harmless(forwarder(Recipe::Port), &[source("rule", RULE, 60..400)], &faults);
 }

@@ -519,10 +519,11 @@ fn has_shifted_mute(story: &Story<'_>, firing: &Range<u64>) -> bool {
 fn grace_may_mute(story: &Story<'_>) -> bool {
     let (script, setup) = (story.script, &story.script.setup);
     let has_restart = script.periods_of(Disturbance::RuleEngineRestart).next().is_some();
-    let is_blind = !setup.is_polled || script.episodes.len() > 1;
+    let may_miss_removal = !setup.is_polled || script.episodes.len() > 1;
     (setup.has_grace() || story.receiver == Receiver::Local)
-        && inhibitors(story)
-            .any(|it| it.is_rule() && (has_restart || (is_blind && script.removal(it).is_some())))
+        && inhibitors(story).any(|it| {
+            it.is_rule() && (has_restart || (may_miss_removal && script.removal(it).is_some()))
+        })
 }
 
 #[test]

@@ -9,7 +9,7 @@
 //! | What do the pagers receive? | `run` |
 //! | What is a harm? | `checker` |
 //! | Which harms are no fault of tocsin's? | `exemptions` |
-//! | How often may each be tolerated? | `tally` |
+//! | How often may each be tolerated? | `totals` |
 //! | Does the checker notice a harm? | `tampering` |
 //! | Does an option only add? | `options` |
 //! | Do local routes and a backup disturb each other? | `two_roots` |
@@ -29,8 +29,8 @@ pub(super) mod run;
 pub(super) mod script;
 pub(super) mod senders;
 pub(super) mod setup;
-mod tally;
 mod tampering;
+mod totals;
 mod two_roots;
 mod views;
 
@@ -40,7 +40,7 @@ use fastrand::Rng;
 
 use self::cases::{CASES, SINGLES};
 use self::script::Script;
-use self::tally::Tally;
+use self::totals::Totals;
 use crate::seeds;
 
 /// How many cases CI runs. A sample of them runs by default.
@@ -62,15 +62,15 @@ fn for_each_case(numbers: impl Iterator<Item = u64>, play: impl Fn(u64, Script) 
     });
 }
 
-fn search(numbers: impl Iterator<Item = u64>) -> Tally {
-    let tally = Mutex::new(Tally::default());
+fn search(numbers: impl Iterator<Item = u64>) -> Totals {
+    let totals = Mutex::new(Totals::default());
     for_each_case(numbers, |number, script| {
         match std::panic::catch_unwind(|| run::observe(&script)) {
-            Ok(observed) => tally.lock().unwrap().add(number, &script, &observed),
-            Err(_) => tally.lock().unwrap().add_panic(number, &script),
+            Ok(observed) => totals.lock().unwrap().add(number, &script, &observed),
+            Err(_) => totals.lock().unwrap().add_panic(number, &script),
         }
     });
-    tally.into_inner().unwrap()
+    totals.into_inner().unwrap()
 }
 
 /// Half of these have one disturbance.
@@ -81,10 +81,10 @@ fn sample(count: u32) -> impl Iterator<Item = u64> {
 
 #[test]
 fn no_harm_is_tocsins_fault() {
-    let tally = search(sample(seeds::count(CI_CASES)));
-    tally.assert_clean();
+    let totals = search(sample(seeds::count(CI_CASES)));
+    totals.assert_clean();
     if !seeds::is_sample() {
-        insta::assert_snapshot!("repeats", tally.repeats(), "repeats and reopened incidents");
+        insta::assert_snapshot!("repeats", totals.repeats(), "repeats and reopened incidents");
     }
 }
 
@@ -102,7 +102,7 @@ fn selected(usual: impl Iterator<Item = u64>) -> impl Iterator<Item = u64> {
 #[test]
 #[ignore = "long"]
 fn long_search() {
-    let tally = search(selected(0..CASES));
-    println!("{}", tally.repeats());
-    tally.assert_clean();
+    let totals = search(selected(0..CASES));
+    println!("{}", totals.repeats());
+    totals.assert_clean();
 }

@@ -12,10 +12,10 @@
 //! | `Until` | The Alertmanager is failing just before that time | `Unsent` |
 //! | `Until` | It accepts a request after that time | Done, for the entry |
 //! | any | Its sender resolves it, or gives it an `endsAt` | Like any other firing |
-//! | any | It is rejected, dropped or evicted | Given up |
-//! | any | Its last push is older than `StoreLimits::end_expiry`, which is a day by default | Given up |
+//! | any | It is rejected, dropped or evicted | Dropped |
+//! | any | Its last push is older than `StoreLimits::end_expiry`, which is a day by default | Dropped |
 //!
-//! Whenever a kept event is `Unsent` for every Alertmanager of the entry, it is *renewed*: its firing
+//! Whenever an open-ended event is `Unsent` for every Alertmanager of the entry, it is *renewed*: its firing
 //! is pending again. So after an outage, it looks new and pages.
 //!
 //! A replica that lacks a peer's event would close the event's group. But with a full timeout of its
@@ -25,9 +25,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::state::{DestinationState, Kept, MAX_QUEUE_TIME};
+use super::state::{DestinationState, EventTimeout, MAX_QUEUE_TIME};
 use super::{Ledger, RecordedOutcome};
-use crate::engine::forwarding::late::state::Exposure;
+use crate::engine::forwarding::late::state::FlushState;
 use crate::engine::store::alerts::{AlertSlot, Alerts, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
@@ -37,25 +37,26 @@ use crate::model::{Alert, Change, Destination, Timestamp};
 const LONGEST_RETRY: Duration = Duration::from_secs(30);
 
 impl DestinationState {
-    pub(in crate::engine) fn keeps(&self, slot: AlertSlot) -> bool {
-        self.kept.contains_key(&slot)
+    /// Returns true if the alert is an open-ended event that has yet to time out there.
+    pub(in crate::engine) fn tracks_timeout(&self, slot: AlertSlot) -> bool {
+        self.timeouts.contains_key(&slot)
     }
 
-    fn set_kept(&mut self, slot: AlertSlot, kept: Kept) {
-        if let Kept::Until(timeout) = kept {
+    fn set_timeout(&mut self, slot: AlertSlot, event: EventTimeout) {
+        if let EventTimeout::Until(timeout) = event {
             self.process.next_timeout = self.process.next_timeout.min(timeout);
         }
-        self.kept.insert(slot, kept);
+        self.timeouts.insert(slot, event);
     }
 
     /// The events that it has got late, and still has after their sender's end. Each with its timeout.
-    pub(in crate::engine::forwarding) fn overstaying<'a>(
+    pub(in crate::engine::forwarding) fn prolonged_events<'a>(
         &self,
         now: Timestamp,
         alerts: &'a Alerts,
     ) -> impl Iterator<Item = (&'a StoredAlert, Timestamp)> {
-        self.kept.iter().filter_map(move |(slot, kept)| {
-            let (Kept::Until(timeout), Some(stored)) = (*kept, alerts.at(*slot)) else {
+        self.timeouts.iter().filter_map(move |(slot, event)| {
+            let (EventTimeout::Until(timeout), Some(stored)) = (*event, alerts.at(*slot)) else {
                 return None;
             };
             let end = stored.end(Audience::Sender);
@@ -64,24 +65,24 @@ impl DestinationState {
     }
 
     /// The event is not delivered late either.
-    fn give_up_kept(&mut self, slot: AlertSlot) {
-        if self.kept.remove(&slot).is_some() {
-            self.unseen.remove(&slot);
+    fn drop_event(&mut self, slot: AlertSlot) {
+        if self.timeouts.remove(&slot).is_some() {
+            self.unflushed.remove(&slot);
         }
     }
 
-    /// It has restarted. Returns true if it had a kept event.
-    pub(in crate::engine::forwarding) fn lose_kept(&mut self) -> bool {
-        let had_any = self.kept.values().any(|it| *it != Kept::Unsent);
-        self.kept.values_mut().for_each(|it| *it = Kept::Unsent);
+    /// It has restarted. Returns true if it had an open-ended event.
+    pub(in crate::engine::forwarding) fn lose_timeouts(&mut self) -> bool {
+        let had_any = self.timeouts.values().any(|it| *it != EventTimeout::Unsent);
+        self.timeouts.values_mut().for_each(|it| *it = EventTimeout::Unsent);
         had_any
     }
 }
 
 impl Ledger {
-    /// Returns true if the alert is a kept event for any destination.
-    pub(in crate::engine) fn keeps(&self, slot: AlertSlot) -> bool {
-        self.destinations.iter().any(|state| state.keeps(slot))
+    /// Returns true if the alert is an open-ended event that any destination has yet to time out.
+    pub(in crate::engine) fn tracks_timeout(&self, slot: AlertSlot) -> bool {
+        self.destinations.iter().any(|state| state.tracks_timeout(slot))
     }
 
     /// When an event without `endsAt` times out, if this Alertmanager is to get only a copy. That is so
@@ -95,19 +96,19 @@ impl Ledger {
         let state = &self.destinations[index];
         let set = state.destination.set;
         let is_resent = state.process.is_restart_undetectable()
-            && matches!(state.kept.get(&slot), Some(Kept::Until(_)));
+            && matches!(state.timeouts.get(&slot), Some(EventTimeout::Until(_)));
         (is_resent || self.has_newest(set, slot))
-            .then(|| self.timeouts(set, slot).fold(stored.end(Audience::Sender), Ord::max))
+            .then(|| self.running_timeouts(set, slot).fold(stored.end(Audience::Sender), Ord::max))
     }
 
-    fn timeouts(&self, set: [u8; 16], slot: AlertSlot) -> impl Iterator<Item = Timestamp> {
-        self.of_entry(set).filter_map(move |state| match state.kept.get(&slot)? {
-            Kept::Until(timeout) => Some(*timeout),
-            Kept::Unsent => None,
+    fn running_timeouts(&self, set: [u8; 16], slot: AlertSlot) -> impl Iterator<Item = Timestamp> {
+        self.of_entry(set).filter_map(move |state| match state.timeouts.get(&slot)? {
+            EventTimeout::Until(timeout) => Some(*timeout),
+            EventTimeout::Unsent => None,
         })
     }
 
-    /// The kept events that have timed out in tocsin, each with a push URL for which it is pending.
+    /// The open-ended events that have timed out in tocsin, each with a push URL for which it is pending.
     pub(in crate::engine) fn waiting_events(
         &self,
         alerts: &Alerts,
@@ -115,7 +116,7 @@ impl Ledger {
     ) -> Vec<(Arc<Alert>, Arc<str>)> {
         let mut waiting = Vec::new();
         for state in &self.destinations {
-            for slot in state.kept.keys().filter(|slot| state.is_pending(**slot)) {
+            for slot in state.timeouts.keys().filter(|slot| state.is_pending(**slot)) {
                 if let Some(stored) = alerts.at(*slot).filter(|it| it.end(Audience::Sender) <= now)
                 {
                     waiting.push((Arc::clone(&stored.alert), Arc::clone(&state.destination.url)));
@@ -125,28 +126,28 @@ impl Ledger {
         waiting
     }
 
-    /// Keeps an event that has just been pushed, wherever it is pending or was accepted.
-    pub(super) fn keep(&mut self, slot: AlertSlot, stored: &StoredAlert) {
+    /// Tracks an event that has just been pushed, wherever it is pending or was accepted.
+    pub(super) fn track_timeout(&mut self, slot: AlertSlot, stored: &StoredAlert) {
         let timeout = stored.end(Audience::Sender);
         for state in &mut self.destinations {
-            let kept = match state.kept.get(&slot) {
-                _ if state.is_pending(slot) => Kept::Unsent,
-                Some(Kept::Unsent) => Kept::Unsent,
+            let event = match state.timeouts.get(&slot) {
+                _ if state.is_pending(slot) => EventTimeout::Unsent,
+                Some(EventTimeout::Unsent) => EventTimeout::Unsent,
                 // A repeat moves the timeout at an Alertmanager that has the event.
-                Some(Kept::Until(earlier)) => Kept::Until(timeout.max(*earlier)),
-                None if state.has_accepted(slot) => Kept::Until(timeout),
+                Some(EventTimeout::Until(earlier)) => EventTimeout::Until(timeout.max(*earlier)),
+                None if state.has_accepted(slot) => EventTimeout::Until(timeout),
                 None => continue,
             };
-            state.set_kept(slot, kept);
+            state.set_timeout(slot, event);
         }
     }
 
-    pub(in crate::engine) fn stop_keeping(&mut self, slot: AlertSlot) {
-        self.destinations.iter_mut().for_each(|state| state.give_up_kept(slot));
+    pub(in crate::engine) fn stop_tracking_timeout(&mut self, slot: AlertSlot) {
+        self.destinations.iter_mut().for_each(|state| state.drop_event(slot));
     }
 
-    /// Starts the timeouts of the kept events that an Alertmanager has accepted. One that it has
-    /// rejected, or that its relabeling drops, is not kept for it.
+    /// Starts the timeouts of the open-ended events that an Alertmanager has accepted. One that it has
+    /// rejected, or that its relabeling drops, is dropped for it.
     pub(super) fn start_timeouts(
         &mut self,
         now: Timestamp,
@@ -156,24 +157,28 @@ impl Ledger {
     ) {
         let Some(index) = self.index_of(destination) else { return };
         for RecordedOutcome { id, outcome, .. } in recorded {
-            let is_kept = |slot: &AlertSlot| self.destinations[index].keeps(*slot);
-            let Some(slot) = alerts.slot_of_id(*id).filter(is_kept) else { continue };
-            let is_at_peer =
-                self.timeouts(self.destinations[index].destination.set, slot).next().is_some();
+            let is_tracked = |slot: &AlertSlot| self.destinations[index].tracks_timeout(*slot);
+            let Some(slot) = alerts.slot_of_id(*id).filter(is_tracked) else { continue };
+            let is_at_peer = self
+                .running_timeouts(self.destinations[index].destination.set, slot)
+                .next()
+                .is_some();
 
             let state = &mut self.destinations[index];
             match alerts.at(slot).filter(|_| outcome.is_delivered()) {
                 // It has got a copy.
                 Some(stored) if is_at_peer && stored.alert.updated_at + MAX_QUEUE_TIME < now => {}
-                Some(stored) => state.set_kept(slot, Kept::Until(now + stored.validity())),
-                None => state.give_up_kept(slot),
+                Some(stored) => {
+                    state.set_timeout(slot, EventTimeout::Until(now + stored.validity()))
+                }
+                None => state.drop_event(slot),
             }
         }
     }
 
     /// An Alertmanager has accepted a request, so its entry is done with the events that have timed out
     /// there. Returns true if there are any.
-    pub(in crate::engine) fn finish_kept(
+    pub(in crate::engine) fn finish_timed_out(
         &mut self,
         now: Timestamp,
         destination: &Destination,
@@ -186,37 +191,37 @@ impl Ledger {
 
         let mut done = Vec::new();
         state.process.next_timeout = Timestamp::MAX;
-        for (&slot, kept) in &state.kept {
-            match *kept {
-                Kept::Until(timeout) if timeout <= now => {
-                    // One that a start delay or a late inhibitor has kept from paging is still owed.
-                    let exposure = state.unseen.get(&slot).map(|it| it.exposure);
+        for (&slot, event) in &state.timeouts {
+            match *event {
+                EventTimeout::Until(timeout) if timeout <= now => {
+                    // One that a start delay or a late inhibitor has kept from paging is still sent late.
+                    let flush_state = state.unflushed.get(&slot).map(|it| it.flush_state);
                     done.push((
                         slot,
-                        matches!(exposure, Some(Exposure::Delayed { until }) if until > timeout),
+                        matches!(flush_state, Some(FlushState::Delayed { until }) if until > timeout),
                     ));
                 }
-                Kept::Until(timeout) => {
+                EventTimeout::Until(timeout) => {
                     state.process.next_timeout = state.process.next_timeout.min(timeout)
                 }
-                Kept::Unsent => {}
+                EventTimeout::Unsent => {}
             }
         }
 
         let set = state.destination.set;
         for state in self.destinations.iter_mut().filter(|state| state.destination.set == set) {
-            for &(slot, is_owed) in &done {
-                if is_owed {
-                    state.kept.remove(&slot);
+            for &(slot, may_be_late) in &done {
+                if may_be_late {
+                    state.timeouts.remove(&slot);
                 } else {
-                    state.give_up_kept(slot);
+                    state.drop_event(slot);
                 }
             }
         }
         !done.is_empty()
     }
 
-    /// The kept events that time out at an Alertmanager before a retry could find it running.
+    /// The open-ended events that time out at an Alertmanager before a retry could find it running.
     pub(in crate::engine) fn timing_out(
         &self,
         now: Timestamp,
@@ -225,8 +230,8 @@ impl Ledger {
     ) -> Vec<AlertSlot> {
         let Some(index) = self.index_of(destination) else { return Vec::new() };
         let mut found = Vec::new();
-        for (&slot, kept) in &self.destinations[index].kept {
-            if let (Some(stored), Kept::Until(timeout)) = (alerts.at(slot), *kept)
+        for (&slot, event) in &self.destinations[index].timeouts {
+            if let (Some(stored), EventTimeout::Until(timeout)) = (alerts.at(slot), *event)
                 && timeout <= now + (stored.validity() / 10).min(LONGEST_RETRY)
             {
                 found.push(slot);
@@ -236,7 +241,7 @@ impl Ledger {
     }
 
     /// An Alertmanager may never notify these events, which it has accepted.
-    pub(in crate::engine) fn doubt_events(
+    pub(in crate::engine) fn mark_events_unsent(
         &mut self,
         destination: &Destination,
         slots: &[AlertSlot],
@@ -244,26 +249,26 @@ impl Ledger {
         let Some(index) = self.index_of(destination) else { return };
         let state = &mut self.destinations[index];
         for &slot in slots {
-            state.set_kept(slot, Kept::Unsent);
-            state.expose(slot, Exposure::Unsent);
+            state.set_timeout(slot, EventTimeout::Unsent);
+            state.set_flush_state(slot, FlushState::Unsent);
         }
 
         let set = state.destination.set;
         self.renew_events(set);
     }
 
-    /// Makes the kept events pending again that no Alertmanager of the entry has.
+    /// Makes the open-ended events pending again that no Alertmanager of the entry has.
     pub(in crate::engine::forwarding) fn renew_events(&mut self, set: [u8; 16]) {
         let is_lost = |slot: &AlertSlot| {
             self.of_entry(set)
-                .filter_map(|state| state.kept.get(slot))
-                .all(|it| *it == Kept::Unsent)
+                .filter_map(|state| state.timeouts.get(slot))
+                .all(|it| *it == EventTimeout::Unsent)
         };
-        let kept = self.of_entry(set).flat_map(|state| state.kept.keys().copied());
-        let lost: Vec<AlertSlot> = kept.filter(is_lost).collect();
+        let tracked = self.of_entry(set).flat_map(|state| state.timeouts.keys().copied());
+        let lost: Vec<AlertSlot> = tracked.filter(is_lost).collect();
         for state in self.destinations.iter_mut().filter(|state| state.destination.set == set) {
             for &slot in &lost {
-                if state.keeps(slot) && !state.is_pending(slot) {
+                if state.tracks_timeout(slot) && !state.is_pending(slot) {
                     state.progress_mut(slot).withdraw_acceptance();
                     state.add_pending(slot, Change::Firing);
                 }
@@ -271,9 +276,9 @@ impl Ledger {
         }
     }
 
-    /// Gives up the kept events that were pushed over `retention` ago. A pending one outlasts the grace
+    /// Drops the open-ended events that were pushed over `retention` ago. A pending one outlasts the grace
     /// period, because the clock may have been wrong before or since the gap.
-    pub(super) fn expire_kept(
+    pub(super) fn expire_timeouts(
         &mut self,
         alerts: &Alerts,
         retention: Duration,
@@ -286,32 +291,32 @@ impl Ledger {
                     || (state.is_pending(slot) && grace.is_restored(alert, now))
             };
             let old = state
-                .kept
+                .timeouts
                 .keys()
                 .filter(|slot| !alerts.at(**slot).is_some_and(|it| is_recent(**slot, it)));
-            Vec::from_iter(old.copied()).into_iter().for_each(|slot| state.give_up_kept(slot));
+            Vec::from_iter(old.copied()).into_iter().for_each(|slot| state.drop_event(slot));
         }
     }
 
-    /// At startup, keeps the pending events that an older release has not kept, unless they had
+    /// At startup, tracks the pending events that an older release did not, unless they had
     /// timed out when it `stopped_at`.
     pub(in crate::engine) fn adopt_events(&mut self, alerts: &Alerts, stopped_at: Timestamp) {
         for (slot, stored) in alerts.slots().filter(|(_, stored)| stored.alert.timeout) {
             if !stored.is_open_ended() {
-                self.stop_keeping(slot);
+                self.stop_tracking_timeout(slot);
             } else if stored.end(Audience::Sender) > stopped_at
                 && self.is_pending(slot)
-                && !self.keeps(slot)
+                && !self.tracks_timeout(slot)
             {
-                self.keep(slot, stored);
+                self.track_timeout(slot, stored);
             }
         }
     }
 
-    /// Stops keeping the events that `is_over` selects.
+    /// Stops tracking the events that `is_over` selects.
     pub(in crate::engine) fn forget_events(&mut self, is_over: impl Fn(AlertSlot) -> bool) {
         for state in &mut self.destinations {
-            state.kept.retain(|slot, _| !is_over(*slot));
+            state.timeouts.retain(|slot, _| !is_over(*slot));
         }
     }
 }

@@ -8,17 +8,17 @@ use crate::engine::store::alerts::{AlertSlot, StoredAlert};
 use crate::model::{GateReason, Held, RESEND_TIME, Sequence, Timestamp};
 
 /// The gate as one request finds it.
-pub(super) struct Passage<'a> {
+pub(super) struct GateCheck<'a> {
     pub(super) ledger: &'a Ledger,
     pub(super) index: usize,
     pub(super) now: Timestamp,
-    /// Set if it is shut to all resolves.
-    pub(super) shut: Option<GateReason>,
+    /// Set if it holds all resolves.
+    pub(super) holds_all: Option<GateReason>,
     /// The earliest pending firing that the request lacks.
     pub(super) earliest_firing: Option<Sequence>,
 }
 
-impl Passage<'_> {
+impl GateCheck<'_> {
     /// Why this state waits, if it does.
     pub(super) fn holds(&self, slot: AlertSlot, stored: &StoredAlert) -> Option<GateReason> {
         let (state, now) = (&self.ledger.destinations[self.index], self.now);
@@ -35,7 +35,7 @@ impl Passage<'_> {
             .gate
             .awaits(now)
             .filter(|it| self.ledger.lacks_group(self.index, stored) && !is_released(*it)))
-        .or_else(|| self.shut.filter(|_| !self.mutes_too_long(slot, stored)))
+        .or_else(|| self.holds_all.filter(|_| !self.mutes_too_long(slot, stored)))
         .or_else(|| is_stale.then_some(GateReason::OtherSenders))
         .or_else(|| overtakes.then_some(GateReason::Backlog))
     }

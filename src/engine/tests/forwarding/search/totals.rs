@@ -43,7 +43,7 @@ const CEILINGS: &[(Tolerated, u32)] = &[
 ];
 
 #[derive(Default)]
-pub(super) struct Tally {
+pub(super) struct Totals {
     runs: usize,
     /// By case: its script, and the harms that no exemption covers.
     failures: BTreeMap<u64, String>,
@@ -52,7 +52,7 @@ pub(super) struct Tally {
     repeats: BTreeMap<String, [usize; 5]>,
 }
 
-impl Tally {
+impl Totals {
     pub(super) fn add(&mut self, number: u64, script: &Script, observed: &Observed) {
         self.runs += 1;
 

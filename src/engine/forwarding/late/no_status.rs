@@ -8,14 +8,14 @@
 //! - No incident counts as closed, so a restart that shows later still leads to its resolve.
 
 use super::resolves::REPEAT_INTERVAL;
-use super::state::{Exposure, LateStep};
+use super::state::{FlushState, LateStep};
 use crate::engine::forwarding::ledger::Ledger;
 use crate::engine::store::alerts::Alerts;
 use crate::engine::store::ends::Audience;
 use crate::model::{Contact, Timestamp};
 
 impl Ledger {
-    pub(super) fn review_blind(
+    pub(super) fn review_without_status(
         &mut self,
         now: Timestamp,
         index: usize,
@@ -30,14 +30,15 @@ impl Ledger {
 
         if state.process.take_resend(now, REPEAT_INTERVAL) {
             for (slot, stored) in alerts.slots() {
-                let fires = stored.fires(Audience::Alertmanagers, now) || state.keeps(slot);
-                let is_late = matches!(state.exposure(slot), Some(Exposure::Holding { .. }));
+                let fires =
+                    stored.fires(Audience::Alertmanagers, now) || state.tracks_timeout(slot);
+                let is_late = matches!(state.flush_state(slot), Some(FlushState::Holding { .. }));
                 if is_late || (fires && stored.is_event() && state.has_accepted(slot)) {
                     state.progress_mut(slot).mark_unsent();
                 }
             }
         }
 
-        Some(state.doubt_since(Timestamp::ZERO, alerts))
+        Some(state.delay_since(Timestamp::ZERO, alerts))
     }
 }
