@@ -1,11 +1,15 @@
 //! Forwards every accepted alert to every discovered Alertmanager, like Prometheus's notifier.
 //!
+//! This module has the queues, the requests and the retries. `src/engine/forwarding/` decides what they
+//! carry: which alerts are pending, which are delivered late, and which resolves must wait. The comments
+//! here call it *the store*.
+//!
 //! [`Manager`] is the handle, and [`Manager::run`] is the task that owns all sets, queues, backoffs
 //! and requests in flight. It reaches the alert store through [`Store`] and the network through
 //! [`Post`], so it runs without the engine's task and the journal.
 //!
 //! A queue holds each alert ID at most once, and the alert's latest state is read from the store
-//! when it is sent. The store tracks which alerts are pending for each Alertmanager.
+//! when it is sent.
 //!
 //! `queue.rs` has the one order in which an Alertmanager is sent its alerts. The store has the one gate
 //! that holds resolves while the Alertmanager may lack a firing alert. `restart.rs`, `recovery.rs` and

@@ -1,4 +1,8 @@
-//! The engine's side of forwarding: what is due for each Alertmanager, and what became of it.
+//! The calls that `src/forward/` makes to the engine: which alerts are due for an Alertmanager, which states a
+//! request carries, and how that request has ended.
+//!
+//! The forwarder queues only alert IDs. It gets them from pushes and from [`Engine::backlog`], and asks
+//! [`Engine::batch`] for their latest states just before each request. So an old state never follows a newer one.
 
 use std::sync::Arc;
 

@@ -1,4 +1,8 @@
-//! What an Alertmanager does with a forwarded alert, as far as its configuration shows.
+//! What an Alertmanager does with a forwarded alert, as far as the configuration in its status shows.
+//!
+//! tocsin needs the timers to know by when an alert has been flushed. It needs the groups to know which
+//! incidents a resolve could close, and the inhibition rules to know which alerts a late one would mute. A
+//! [`Plan`] is such a configuration, compiled. Each answer is cautious if the configuration cannot be read.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Spares the late page for a firing that the polled Prometheus has evidently delivered itself.
+//! Skips late delivery for a firing that Prometheus has evidently delivered itself.
 //!
 //! Suppose that a network policy blocks only tocsin, while Prometheus still reaches Alertmanager. To
 //! tocsin, that looks like an outage, so it would later repeat each page of that time. Prometheus's

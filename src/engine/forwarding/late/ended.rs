@@ -1,4 +1,8 @@
-//! What an end overwrites in the store, and forwarding still needs of the firing.
+//! Remembers the times and the text of a firing after its resolve has replaced it in the alert store.
+//!
+//! Suppose that a job fails and recovers while Alertmanager is down. The store then has only the resolve,
+//! which may lack the annotations. tocsin needs those to deliver the firing late. It also needs the firing's
+//! `endsAt`, to tell its own old firing from another sender's new one in Alertmanager's list of alerts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,8 @@
-//! The states of an end at one Alertmanager, for `resolves` and `earlier`. None is durable.
+//! Whether an Alertmanager has flushed the end of a firing. An *end* is a resolve, or an `endsAt` that passes.
+//!
+//! An incident stays open if Alertmanager restarts before it has flushed the end and saved its notification
+//! log. So tocsin tracks each end until then, and sends it again if needed. `resolves` has those rules, and
+//! `earlier` has the ones for an alert that fires again meanwhile. None of this state is stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -77,6 +81,7 @@ impl Ends {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::engine::forwarding) enum End {
     Flushing(Flush),
+    /// An inhibitor that has ended still mutes it, so Alertmanager drops the resolve without a notification.
     Muted { until: Timestamp },
 }
 
@@ -84,6 +89,7 @@ pub(in crate::engine::forwarding) enum End {
 pub(in crate::engine::forwarding) struct Flush {
     /// When each of its groups has been flushed.
     pub(super) by: Timestamp,
+    /// The resolve is repeated until then. This is never before `by`.
     pub(super) until: Timestamp,
     pub(super) repeats: Repeats,
     pub(super) renewal: Renewal,
@@ -96,6 +102,7 @@ pub(super) enum Repeats {
     Sent,
 }
 
+/// A reload of Alertmanager can drop a resolve, so a script's is sent once more after its flush was due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Renewal {
     AfterFlush,

@@ -1,8 +1,12 @@
-//! What pushes, responses and restarts do to an unflushed firing.
+//! Updates the [`FlushState`] of a firing after each push, response and restart of an Alertmanager.
 //!
-//! A firing is *on time* if it is accepted within 10s, with no failed request in between, by a process
-//! that dispatches. A late alert keeps its group alive for two holds, during which a new firing waits
-//! for `group_interval` instead of `group_wait`. So that one is not on time either.
+//! Suppose that a firing waits 4m in tocsin's queue, is accepted, and ends 10s later, before its group's
+//! flush. Without the fault it would have paged, so it is delivered late. A firing that was *on time* and
+//! ends just as soon is not, because it would not have paged without tocsin either.
+//!
+//! A firing is on time if it is accepted within 10s, with no failed request in between, by a process whose
+//! start delay has ended. A late alert keeps its group alive for two *holds*, each a little over
+//! `group_interval`. A new firing then waits for `group_interval` instead of `group_wait`, so it is not on time.
 //!
 //! A late firing is not sent over another sender's. But that one may be just as stale, as when a frozen
 //! Alertmanager has applied the old pushes of both tocsins of a pair. So the hold runs all the same.

@@ -1,8 +1,11 @@
 //! Follows each firing and each resolve until an Alertmanager has had the chance to notify it.
 //!
 //! That an Alertmanager has accepted a change does not mean that it has notified anyone. It may stop
-//! before the group's next flush, or the alert may end before then. So a change is owed until one
-//! process has had it for a *hold*, within which Alertmanager flushes any group.
+//! before the group's next flush, or the alert may end before then. So tocsin tracks a change until
+//! one process has had it for a *hold*: 1.1 times `group_interval`, within which any group is flushed.
+//!
+//! A *review* applies these rules to one Alertmanager. It runs whenever the forwarder asks for the pending
+//! alerts, which is at least every 30s.
 //!
 //! | Question | Module |
 //! |---|---|

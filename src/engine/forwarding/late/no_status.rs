@@ -1,10 +1,10 @@
 //! Protects the alerts of an Alertmanager that accepts pushes while its status cannot be read.
 //!
 //! Only the status shows a restart. Suppose that a job has failed, and the Alertmanager then restarts
-//! unnoticed. It has lost the alert, and no sender repeats that. So while tocsin is *blind*:
+//! unnoticed. It has lost the alert, and no sender repeats that. So while a restart is undetectable:
 //!
-//! - It resends the events and the late firings once a minute, as a rule engine does with its alerts.
-//! - No firing counts as on time, so one that ends within its hold is sent again.
+//! - tocsin resends the scripts' alerts and the late firings once a minute, as a rule engine does with its own.
+//! - No firing counts as on time. So one that ends before its flush is certain is sent again, as a late firing.
 //! - No incident counts as closed, so a restart that shows later still leads to its resolve.
 
 use super::resolves::REPEAT_INTERVAL;

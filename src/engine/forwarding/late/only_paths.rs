@@ -1,4 +1,7 @@
-//! Since when tocsin has been each rule engine's only path, for `missed`.
+//! Remembers since when each rule engine has sent its alerts only through tocsin.
+//!
+//! Suppose that tocsin receives the resolve of a firing that it never saw. If the rule engine also sent to
+//! Alertmanager directly at that time, the firing has paged. Otherwise it has not, and `missed` delivers it late.
 
 use std::time::Duration;
 

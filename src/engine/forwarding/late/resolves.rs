@@ -1,4 +1,4 @@
-//! Owes each Alertmanager the end of a firing, until a process has flushed that end and saved its log.
+//! Tracks the end of a firing until Alertmanager has flushed it and saved its notification log.
 //!
 //! Suppose that Alertmanager accepts a resolve, and restarts before the group's next flush. Its log
 //! still lists the alert as firing. The incident stays open, and the next firing passes for a repeat,
@@ -16,14 +16,14 @@
 //! | `Muted` | `until` passes | Lost |
 //! | `Flushing` | The same process responds 15m after `until` | Closed |
 //!
-//! These are not stored, so a restart of tocsin restarts their holds.
+//! These are not stored, so each wait begins again when tocsin restarts.
 //!
 //! A resolve is *repeated* once a minute unless its sender does that, because a frozen Alertmanager
 //! may apply an old firing last. The forwarder sends a repeat only if that firing is listed. A needless
 //! one would keep the group alive, and so delay the next page until `group_interval`.
 //!
 //! A reload drops a resolve that Alertmanager has collected and not yet flushed, and nothing shows a
-//! reload. A rule engine's resends repair that. An event's resolve is *renewed* instead: it is sent once
+//! reload. A rule engine's resends repair that. A script's resolve is *renewed* instead: it is sent once
 //! more after the flush was due, unless a newer firing is listed.
 
 use std::sync::Arc;

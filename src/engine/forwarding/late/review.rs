@@ -1,12 +1,13 @@
-//! Decides whether a firing that has ended unseen is sent, and for how long.
+//! Decides whether a firing that has ended before its flush is delivered late, and for how long.
 //!
-//! It is given up only if a healthy Alertmanager would certainly not have notified it: it was shorter
-//! than `group_wait`, reaches no integration, or was muted throughout. The forwarder checks the
-//! silences.
+//! Suppose that an alert fires for 2m while Alertmanager is down. tocsin sends it afterwards as firing, for a
+//! *hold* of a little over `group_interval`. It drops the firing only if a healthy Alertmanager would
+//! certainly not have notified it: it was shorter than `group_wait`, reaches no integration, or was muted
+//! throughout. `src/forward/manager/silenced.rs` checks the silences.
 //!
-//! A late alert that inhibits others mutes them during its hold, although it has ended. So it is shown
-//! briefly if its flush is certain. Otherwise the live targets are flushed first, and all that it
-//! mutes stays owed until a flush after its hold.
+//! A late alert that inhibits others mutes them during its hold, although it has ended. So it is sent only
+//! briefly if its flush is certain. Otherwise the targets that still fire are flushed first, and each alert
+//! that it mutes is tracked until a flush after its hold.
 
 use std::time::Duration;
 
@@ -27,7 +28,7 @@ const REFILL_TIME: Duration = Duration::from_secs(90);
 const MAX_CHAINED_HOLDS: u32 = 3;
 
 enum Verdict {
-    /// This needs no word from the Alertmanager.
+    /// Unlike `Drop`, this applies even while the Alertmanager is down.
     TooShort,
     Drop,
     Muted(UpstreamMute),

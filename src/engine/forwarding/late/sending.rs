@@ -2,7 +2,8 @@
 //!
 //! Suppose that an alert fires for 2m while every Alertmanager is down. Its latest state is a resolve,
 //! which pages no one. So the alert is sent as firing, marked with its real end, and its resolve
-//! follows after the hold. Nothing is late while a replica works that had the firing on time.
+//! follows after a *hold*: a little over `group_interval`, so that a flush falls within it. Nothing is late
+//! while a replica works that had the firing on time.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,4 +1,8 @@
-//! The state of a change at one Alertmanager.
+//! Whether an Alertmanager has had a firing for long enough to page for it.
+//!
+//! Alertmanager notifies only when it flushes a group. So tocsin tracks each firing until one process has
+//! had it for a *hold*, which is a little over `group_interval`. A firing that ends before then because of
+//! a fault is delivered *late*: it is sent as firing for a hold, and then resolved. `review` decides that.
 //!
 //! | From | When | To |
 //! |---|---|---|
@@ -9,8 +13,8 @@
 //! | `Owed` | It is accepted, or another sender's firing is listed | `Holding` |
 //! | `OnTime` | A late inhibitor mutes it, the Alertmanager has an outage, or its status is missing | `Delayed` |
 //! | any | The Alertmanager restarts | `Unsent` |
-//! | any | The same process responds after `until` | Done, for the entry |
-//! | `OnTime` | Its resolve is accepted | Done, for the entry |
+//! | any | The same process responds after `until` | Done, for all replicas |
+//! | `OnTime` | Its resolve is accepted | Done, for all replicas |
 //! | any | It is rejected, dropped, muted, withdrawn, too short or too old | Dropped |
 //!
 //! These are a firing's transitions, and `resolves` has those of its end. Records and snapshots store
@@ -57,7 +61,8 @@ pub(crate) enum Hold {
     Inhibitor,
 }
 
-/// The decisions that depend on what is not stored, such as Alertmanager's configuration.
+/// A decision that the journal records. A replay could not repeat it, because it depends on what is not
+/// stored, such as Alertmanager's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum LateStep {
     /// Late delivery is on or off. Firings are tracked only from then on.

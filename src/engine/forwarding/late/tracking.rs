@@ -1,4 +1,8 @@
-//! Decides which firings are tracked for late delivery, and records what becomes of them.
+//! Decides which firings may be delivered late, and writes the decisions about them to the journal.
+//!
+//! A firing that ends during an Alertmanager outage has paged no one, so tocsin sends it afterwards. That
+//! suits a rule's alert and a script's. It does not suit a Watchdog, which would feed a dead man's switch
+//! for a rule engine that may have died.
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
-//! Finds the firing alerts for which an Alertmanager's [gate](super::gate) is shut.
+//! Finds the firing alerts that an Alertmanager lacks, and opens its [gate](super::gate) once it has them.
+//!
+//! Suppose that `a` and `b` fire in one group, and Alertmanager restarts. If it got the resolve of `a` first,
+//! it would close the incident. So `b` is *awaited*, and the gate holds the resolves of its group until
+//! Alertmanager has accepted `b`, or `b` has ended.
 
 use std::collections::HashMap;
 
@@ -86,7 +90,8 @@ impl Ledger {
         state.gate.on_new_process(started_at.min(now), state.health.failed_at());
     }
 
-    /// Returns true if the resolve is no news, and could close another sender's incident.
+    /// Returns true if direct pushes would not have brought this resolve to the restarted Alertmanager, and it
+    /// could close another sender's incident.
     pub(super) fn is_stale(
         &self,
         state: &DestinationState,

@@ -1,4 +1,9 @@
-//! Selects what to send to an Alertmanager.
+//! Selects the alerts that an Alertmanager is sent, their order, and the state of each.
+//!
+//! [`Ledger::backlog`] lists the IDs that are due, for the forwarder's queue. [`Ledger::batch`] builds the states
+//! of one request. Firing alerts go before resolves, because a resolve that overtakes a firing alert of its
+//! group closes the incident. For the same reason, both leave out the resolves that the [gate](super::gate)
+//! holds. An alert that has ended without paging is sent as firing instead: see `late::sending`.
 
 use std::sync::Arc;
 

@@ -1,8 +1,11 @@
 //! Carries pending changes over when the set of Alertmanagers changes.
 //!
-//! A queue is a [`Destination`], and an edit gives its entry a new hash. Tenants share a URL, so the
-//! predecessor of an edited entry may be any of several. It then gets what was pending at any of them,
-//! and its relabeling drops the other tenants' alerts.
+//! A [`Destination`] is a URL and the hash of its *entry*, which is an item of `alertmanagers`. Suppose that a
+//! user corrects the entry's password during an outage. That changes the hash, so the old destination is gone,
+//! and its pending alerts would be lost. The new destination inherits them instead.
+//!
+//! Tenants share a URL, so the predecessor of an edited entry may be any of several. It then gets what was
+//! pending at any of them, and its relabeling drops the other tenants' alerts.
 
 use super::Ledger;
 use super::lost_events::Loss;

@@ -13,6 +13,8 @@
 //! | `NextStatus` | Resolves that were pushed since the last status | The next one is due: see `status_wait` | 10s |
 //! | `LateFiring` | The resolve of a late firing | It has had the firing for a flush: see `late` | |
 //!
+//! In this module, a *hold* is one running reason, and the *awaited* alerts are those that it waits for.
+//!
 //! Without Alertmanager's routes, all alerts may share a group. Once a peer has accepted a resolve, a
 //! replica that has the firing waits for at most 2m30s, because it reopens the incident at every flush.
 //!
@@ -44,7 +46,7 @@ pub(in crate::engine::forwarding) const CHECK_INTERVAL: Duration = Duration::fro
 /// just before it.
 pub(super) const GROUPING_DELAY: Duration = Duration::from_millis(300);
 
-/// The reasons that last beyond a request. Not durable.
+/// The reasons that last beyond a request. They are not stored.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine::forwarding) struct Gate {
     limits: BTreeMap<GateReason, Timestamp>,

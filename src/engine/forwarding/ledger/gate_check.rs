@@ -1,4 +1,9 @@
-//! Which resolves of a request the [gate](super::gate) holds.
+//! Decides which resolves of one request must wait.
+//!
+//! An Alertmanager that gets a resolve while it lacks another firing alert of the group closes the whole
+//! incident. The [gate](super::gate) records why it may lack one, such as a restart. This applies those reasons
+//! to each resolve, with two exceptions where waiting does more harm: an inhibitor that would go on muting its
+//! targets, and a replica that would reopen the incident that its peer has closed.
 
 use std::time::Duration;
 

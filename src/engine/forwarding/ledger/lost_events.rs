@@ -1,5 +1,7 @@
-//! Remembers the events that no Alertmanager has accepted, so that the check can name them. Their
-//! senders got a 200, and will not push them again.
+//! Remembers the events that no Alertmanager has accepted, so that `tocsin check` can name them.
+//!
+//! An *event* is an alert that no rule engine resends, such as a script's. Its sender got a 200 from tocsin, so
+//! no one else knows that it has paged no one.
 //!
 //! Snapshots store these types, so their fields and variants are part of the journal format.
 

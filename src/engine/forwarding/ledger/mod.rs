@@ -1,5 +1,6 @@
 //! The forwarding ledger: what is pending for each Alertmanager, and what it has accepted.
 //!
+//! A *destination* is one Alertmanager of one *entry*, which is an item of `alertmanagers` in `prometheus.yml`.
 //! Each destination has a [`Progress`] for each stored alert, and a [`Balance`]. A *change* is an
 //! alert firing or resolving. It is pending from the push until it gets exactly one outcome, so
 //! `accepted = outcomes + pending` holds after every step.
@@ -7,7 +8,7 @@
 //! Only an alert's latest state is sent, so a newer change supersedes an older one. A firing stays
 //! pending next to its resolve for a short time, because its request may still be in flight.
 //!
-//! | event | outcome of the pending changes |
+//! | when | outcome of the pending changes |
 //! |---|---|
 //! | the latest state gets an outcome | the same; an earlier firing is superseded or unnoticed |
 //! | the alert fires again | superseded or unnoticed |
@@ -19,8 +20,7 @@
 //! | the Alertmanager restarts, and another has accepted the direct firing | superseded |
 //! | the entry is removed, and has no successor | expired (destination gone) |
 //!
-//! An *entry* is one item of `alertmanagers` in `prometheus.yml`. A firing is *unnoticed* if no
-//! Alertmanager of the entry has accepted it.
+//! A firing is *unnoticed* if no Alertmanager of the entry has accepted it.
 //!
 //! An entry always has a state. When its last Alertmanager disappears, that state passes to the
 //! next one. Until it discovers its first, a destination with an empty URL holds the pending

@@ -1,7 +1,9 @@
-//! Keeps an event without `endsAt` until an Alertmanager has had it for its whole timeout.
+//! Tracks an *open-ended event*, which is a script's alert without `endsAt`, until an Alertmanager has had
+//! it for its whole `resolve_timeout`.
 //!
-//! Alertmanager starts such an event on receipt, and nothing will resend it. So it stays pending while
-//! no Alertmanager of the entry has it, even after it has timed out in tocsin.
+//! Suppose that a script pushes one during a 10m outage. It times out in tocsin after 5m, and nothing will
+//! resend it. But Alertmanager starts the timeout on receipt, so the event can still page. It stays pending
+//! while no replica has it. An *entry* is the replicas of one item of `alertmanagers`.
 //!
 //! | From | When | To |
 //! |---|---|---|

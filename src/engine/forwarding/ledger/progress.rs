@@ -1,5 +1,8 @@
 //! How far one alert has come at one Alertmanager.
 //!
+//! A *change* is the alert firing or resolving. A *refill* resends the firing alerts to an Alertmanager that
+//! has restarted, and an *open-ended event* is a script's alert without `endsAt`.
+//!
 //! An alert can be in several of these states at once. For example, its firing and its resolve are
 //! both pending while the firing's request is in flight.
 //!

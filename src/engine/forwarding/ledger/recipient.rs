@@ -1,4 +1,9 @@
-//! An Alertmanager as the ledger sees it when it selects alerts.
+//! Whether a restarted Alertmanager gets a firing alert back from its rule engine, or from tocsin.
+//!
+//! tocsin's copy may be stale. Suppose that Prometheus has restarted too, and waits for a rule's `for`. The
+//! copy would time out meanwhile, and close the incident. So tocsin leaves an alert to the rule engine if that
+//! also sends directly, or if the copy lacks the *grace*, which is the time that tocsin adds to `endsAt` while
+//! it is the rule engine's only path.
 
 use std::time::Duration;
 

@@ -1,5 +1,9 @@
-//! The *refill* of a restarted Alertmanager: the firing alerts that it is sent again, and that the
-//! gate waits for. `src/forward/restart.rs` drives the sequence.
+//! Selects the firing alerts that a restarted Alertmanager is sent again. That is a *refill*.
+//!
+//! Alertmanager loses its alerts when it restarts. A rule engine resends its own within minutes, but a script's
+//! alert, called an *event*, is pushed only once. Until Alertmanager has all the firing alerts of a group, a
+//! resolve would close that group's incident. So the [gate](super::gate) holds resolves for the alerts that
+//! are marked here. `src/forward/restart.rs` detects the restart.
 
 use super::progress::Progress;
 use super::recipient::{MAX_SKIPPED_VALIDITY, Recipient};

@@ -1,4 +1,6 @@
-//! The list of alerts that an Alertmanager has rejected permanently.
+//! The list of alerts that an Alertmanager has rejected permanently, as with a 400 for an invalid label.
+//!
+//! tocsin does not retry them. `tocsin rejected` shows the list, and a user can have them sent again.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Remembers the Alertmanagers that are no longer discovered, and the events that they have.
+//! Remembers the Alertmanagers that are no longer discovered, and the scripts' alerts (*events*) that they have.
 //!
 //! A replica that has left discovery may keep running, or return. A rule engine's alerts time out
 //! there, but a job's alert is valid for a year. Without its resolve, the replica pages for a job that

@@ -1,4 +1,7 @@
-//! One destination's progress with each alert, and its balance.
+//! All that tocsin knows about one Alertmanager: its progress with each alert, and the counts of its changes.
+//!
+//! A *change* is an alert firing or resolving. The [`Balance`] counts each one as pending, and then under
+//! exactly one outcome, such as delivered. An alert's *slot* is its index in the alert store.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -34,6 +37,7 @@ pub(crate) struct DestinationState {
     /// By slot.
     pub(in crate::engine::forwarding) progress: Vec<Progress>,
     pub(crate) unflushed: BTreeMap<AlertSlot, Unflushed>,
+    /// Those of the events without `endsAt`.
     pub(crate) timeouts: BTreeMap<AlertSlot, EventTimeout>,
     /// When it last accepted a firing that had ended.
     pub(crate) late_at: Timestamp,

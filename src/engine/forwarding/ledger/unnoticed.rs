@@ -1,4 +1,5 @@
-//! Names the unnoticed firings for the log. This is not stored.
+//! Collects the names of the firings that ended before any Alertmanager accepted them, for a warning in the
+//! log. This is not stored.
 
 use std::collections::BTreeSet;
 
