@@ -59,7 +59,7 @@ impl RelabelConfigs {
         self.implicit > 0
     }
 
-    pub(super) fn tenant(&self) -> Option<&str> {
+    pub(crate) fn tenant(&self) -> Option<&str> {
         self.tenant.as_deref()
     }
 

@@ -25,20 +25,33 @@ pub(crate) const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// How much of an error response is quoted.
 const MAX_ERROR_CHARS: usize = 500;
 
-/// The HTTP client and timeout of each entry of `alertmanagers`, by the entry's hash.
+/// The HTTP settings of each entry of `alertmanagers`, by the entry's hash.
 #[derive(Debug, Default)]
-pub(crate) struct Clients(HashMap<[u8; 16], (HttpClient, Duration)>);
+pub(crate) struct Clients(HashMap<[u8; 16], Settings>);
+
+#[derive(Debug, Clone)]
+struct Settings {
+    http: HttpClient,
+    timeout: Duration,
+    tenant: Option<Arc<str>>,
+}
 
 impl Clients {
     pub(crate) fn get(&self, destination: &Destination, own_id: &Arc<str>) -> Option<Client> {
-        let (http, timeout) = self.0.get(&destination.set)?.clone();
+        let Settings { http, timeout, tenant } = self.0.get(&destination.set)?.clone();
         Some(Client {
             url: Arc::clone(&destination.url),
             set: destination.set,
+            tenant,
             http,
             timeout,
             own_id: Arc::clone(own_id),
         })
+    }
+
+    /// Each entry's hash, with the tenant that it sends.
+    pub(crate) fn tenants(&self) -> impl Iterator<Item = ([u8; 16], Option<&str>)> {
+        self.0.iter().map(|(set, settings)| (*set, settings.tenant.as_deref()))
     }
 }
 
@@ -50,10 +63,9 @@ pub(crate) fn subscribe(coordinator: &mut Coordinator) -> watch::Receiver<Arc<Cl
             config.prometheus.iter().flat_map(|prometheus| &prometheus.alerting.alertmanagers);
         let built = entries.map(|entry| {
             let options = ClientOptions { sigv4: entry.sigv4.clone(), ..ClientOptions::default() };
-            Ok((
-                *entry.hash().as_bytes(),
-                (HttpClient::new(&entry.http_client, options)?, entry.timeout),
-            ))
+            let http = HttpClient::new(&entry.http_client, options)?;
+            let tenant = entry.alert_relabel_configs.tenant().map(Arc::from);
+            Ok((*entry.hash().as_bytes(), Settings { http, timeout: entry.timeout, tenant }))
         });
         let built = Arc::new(Clients(built.collect::<Result<_, NetError>>()?));
         let publish = publish.clone();
@@ -71,6 +83,8 @@ pub(crate) struct Client {
     pub(crate) url: Arc<str>,
     /// Its entry's `ConfigHash`.
     pub(crate) set: [u8; 16],
+    /// The `X-Scope-OrgID` that its entry sends.
+    pub(crate) tenant: Option<Arc<str>>,
     http: HttpClient,
     timeout: Duration,
     own_id: Arc<str>,

@@ -302,10 +302,8 @@ pub(super) fn target<'a>(
 ) -> Option<(Target<'a>, EntryKey)> {
     let owners = view.silences().owners();
     let (entry, lineage) = (owners.entry(client.set)?, &owners.lineage);
-    Some((
-        Target { url: &client.url, has_credentials: entry.has_credentials, lineage },
-        entry.owner,
-    ))
+    let (url, tenant) = (&*client.url, client.tenant.as_deref());
+    Some((Target { url, has_credentials: entry.has_credentials, tenant, lineage }, entry.owner))
 }
 
 /// What has become of tocsin's silence `id`, as far as `entry` is concerned.

@@ -18,6 +18,7 @@
 
 mod edits;
 pub(super) mod likeness;
+pub(super) mod tenants;
 #[cfg(test)]
 mod tests;
 
@@ -94,6 +95,8 @@ pub(super) struct Target<'a> {
     pub(super) url: &'a str,
     /// If so, it gets no anonymous edit.
     pub(super) has_credentials: bool,
+    /// The tenant that its entry sends.
+    pub(super) tenant: Option<&'a str>,
     /// Knows the copies that were made there, whatever has become of their content.
     pub(super) lineage: &'a Lineage,
 }
@@ -117,8 +120,18 @@ pub(super) struct Post {
 }
 
 impl Post {
-    fn new(new: &GettableSilence, replaces: Option<&GettableSilence>, now: Timestamp) -> Self {
-        let mut body = PostableSilence::from(new);
+    fn new(
+        new: &GettableSilence,
+        replaces: Option<&GettableSilence>,
+        tenant: Option<&str>,
+        now: Timestamp,
+    ) -> Self {
+        let mut sent = new.clone();
+        if tenant.is_some() {
+            sent.matchers = tenants::without_tenant(&new.matchers).into_owned();
+        }
+
+        let mut body = PostableSilence::from(&sent);
         body.id = replaces.map(|theirs| theirs.id.clone());
         // Alertmanager extends an active silence in place only if its start stays.
         if let Some(theirs) = replaces
@@ -443,7 +456,7 @@ impl Handover {
         }
         let index = self.edits.last_change(theirs, target)?;
         let edit = &self.edits()[index];
-        let Some(new) = &edit.new else { return Some(Fate::Expire) };
+        let Some(new) = edit.new_for(target) else { return Some(Fate::Expire) };
         let has_run_out = new.ends_at.at <= now;
         if !has_run_out && standing(self, &new.id) != Standing::Expired {
             return Some(Fate::Replace(index));
@@ -491,7 +504,7 @@ impl Handover {
         let listed = Listed::new(silences);
         for (index, replaced) in changes {
             let edit = &self.edits()[index];
-            let Some(new) = edit.new.as_ref().filter(|_| edit.is_for(target)) else { continue };
+            let Some(new) = edit.new_for(target) else { continue };
             plan.expire(self.duplicates(new, &listed));
             let is_wanted = standing(self, &new.id) == Standing::Wanted;
             if !is_wanted && replaced.is_empty() {
@@ -518,7 +531,7 @@ impl Handover {
     fn advance(
         &mut self,
         index: usize,
-        Target { url, lineage, .. }: Target<'_>,
+        Target { url, tenant, lineage, .. }: Target<'_>,
         found: Option<Progress>,
         replaced: Option<&GettableSilence>,
         now: Timestamp,
@@ -553,7 +566,7 @@ impl Handover {
         }
 
         self.outstanding.insert(new.id.clone());
-        plan.post.push(Post::new(new, replaced, now));
+        plan.post.push(Post::new(new, replaced, tenant, now));
         if let Some(theirs) = replaced {
             let edit = self.edits.extend_to(index, &theirs.id);
             let sent = edit.updated.entry(theirs.id.clone()).or_insert(theirs.updated_at);

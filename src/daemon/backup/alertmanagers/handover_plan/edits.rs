@@ -11,6 +11,7 @@ use super::likeness::{
     content_key, end, has_same_content, has_same_matchers, is_alike, is_exact_copy, is_expired,
     is_handover_id, is_known_copy,
 };
+use super::tenants::covers;
 use crate::engine::EntryKey;
 use crate::engine::mute::origin::Lineage;
 use crate::model::{ApiTime, GettableSilence, Silence, SilenceState, Timestamp};
@@ -120,6 +121,12 @@ impl Edit {
 
     pub(super) fn is_for(&self, target: Target<'_>) -> bool {
         !(self.local || (self.anonymous && target.has_credentials))
+            && self.bases().chain(&self.new).any(|it| covers(it, target.tenant))
+    }
+
+    /// The new silence, if the target may get it.
+    pub(super) fn new_for(&self, target: Target<'_>) -> Option<&GettableSilence> {
+        self.new.as_ref().filter(|it| self.is_for(target) && covers(it, target.tenant))
     }
 
     pub(super) fn ends_after(&self, time: Timestamp) -> bool {

@@ -4,9 +4,10 @@
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use super::tenants::{names_tenants, without_tenant};
 use crate::engine::SilenceOrigin;
 use crate::engine::mute::origin::Lineage;
-use crate::model::{GettableSilence, Silence, SilenceState};
+use crate::model::{ApiMatcher, GettableSilence, Silence, SilenceState};
 
 /// Silences, indexed by their IDs and their content.
 #[derive(Debug, Default)]
@@ -59,7 +60,8 @@ impl<'a> Listed<'a> {
 
 /// Equal for silences with the same content.
 pub(super) fn content_key(silence: &GettableSilence) -> u64 {
-    let matchers = BTreeSet::from_iter(silence.matchers.iter().map(|it| (&it.name, &it.value)));
+    let matchers = without_tenant(&silence.matchers);
+    let matchers = BTreeSet::from_iter(matchers.iter().map(|it| (&it.name, &it.value)));
     let mut hasher = DefaultHasher::new();
     (&silence.created_by, &silence.comment, matchers).hash(&mut hasher);
     hasher.finish()
@@ -103,9 +105,17 @@ pub(super) fn has_same_content(left: &GettableSilence, right: &GettableSilence) 
         && has_same_matchers(left, right)
 }
 
+/// The copy in a tenant's Alertmanager lacks the matchers that name the tenant.
 pub(super) fn has_same_matchers(left: &GettableSilence, right: &GettableSilence) -> bool {
-    left.matchers.iter().all(|matcher| right.matchers.contains(matcher))
-        && right.matchers.iter().all(|matcher| left.matchers.contains(matcher))
+    let are_same = |left: &[ApiMatcher], right: &[ApiMatcher]| {
+        left.iter().all(|it| right.contains(it)) && right.iter().all(|it| left.contains(it))
+    };
+    let (left, right) = (&left.matchers, &right.matchers);
+    if names_tenants(left) == names_tenants(right) {
+        are_same(left, right)
+    } else {
+        are_same(&without_tenant(left), &without_tenant(right))
+    }
 }
 
 /// By the Alertmanager's own clock.

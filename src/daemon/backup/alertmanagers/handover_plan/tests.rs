@@ -13,7 +13,7 @@ fn at(seconds: i64) -> Timestamp {
 
 fn open(url: &str) -> Target<'_> {
     static UNKNOWN: LazyLock<Lineage> = LazyLock::new(Lineage::default);
-    Target { url, has_credentials: false, lineage: &UNKNOWN }
+    Target { url, has_credentials: false, tenant: None, lineage: &UNKNOWN }
 }
 
 fn wanted(_: &Handover, _: &str) -> Standing {
@@ -88,6 +88,8 @@ struct World {
     handover: Handover,
     local: Store,
     alertmanagers: [Store; 2],
+    /// What the entry of each sends.
+    tenants: [Option<&'static str>; 2],
     lineage: Lineage,
     /// Requests that timed out and have not been processed yet.
     in_flight: Vec<(usize, Post)>,
@@ -104,6 +106,7 @@ impl World {
             handover: Handover::default(),
             local: Store::default(),
             alertmanagers: Default::default(),
+            tenants: [None; 2],
             lineage: Lineage::default(),
             in_flight: Vec::new(),
             expired: Vec::new(),
@@ -158,7 +161,8 @@ impl World {
         let standing = |_: &Handover, id: &str| {
             if self.local.is_live(id, now) { Standing::Wanted } else { Standing::Expired }
         };
-        let target = Target { lineage: &self.lineage, ..open(URLS[index]) };
+        let target =
+            Target { tenant: self.tenants[index], lineage: &self.lineage, ..open(URLS[index]) };
         let plan = self.handover.plan(target, (&listed, Coverage::All), &standing, now);
         plan.found.iter().for_each(|(new, old)| _ = self.lineage.link(new.clone(), old.clone()));
         self.in_flight.extend(plan.post.iter().map(|post| (index, post.clone())));
@@ -428,6 +432,41 @@ fn an_alertmanager_with_credentials_gets_no_anonymous_edit() {
         let plan = handover.plan(target, (&listed, Coverage::All), &wanted, at(100));
         assert_eq!(plan.post.len(), sent);
         assert_eq!(Vec::from_iter(plan.expire.into_keys()), expired);
+    }
+}
+
+#[test]
+fn a_tenants_silence_mutes_its_alerts_in_its_own_alertmanager() {
+    let equal = |(name, value): (&str, &str)| SilenceMatcher {
+        kind: MatchType::Equal,
+        name: name.into(),
+        value: value.into(),
+    };
+    let matchers_at = |world: &World, index: usize| {
+        let all = world.alertmanagers[index].0.values().filter(|it| it.ends_at > at(world.now));
+        Vec::from_iter(all.flat_map(|it| it.matcher_sets.iter().flatten()).map(ToString::to_string))
+    };
+
+    for (job, sent) in [(Some(("job", "shop")), r#"job="shop""#), (None, r#"alertname=~".+""#)] {
+        let mut world = World { tenants: [Some("a"), Some("b")], ..World::new(0) };
+        let mut create = |tenant| {
+            let matchers =
+                Vec::from_iter(job.into_iter().chain([("__tenant__", tenant)]).map(equal));
+            let new = silence(&new_silence_id(Caller::Identified), "", 100, 600);
+            let new = Silence { matcher_sets: vec![matchers].into(), ..new };
+            world.handover.push(Edit::new(None, Some(&new), Caller::Identified, at(100)).unwrap());
+            world.local.merge(&new);
+            new.id
+        };
+        let (_, of_b) = (create("a"), create("b"));
+
+        world.settle(false);
+        assert_eq!([matchers_at(&world, 0), matchers_at(&world, 1)], [[sent], [sent]]);
+        assert_eq!(world.created, 2);
+
+        world.expire(&of_b);
+        world.settle(false);
+        assert_eq!([matchers_at(&world, 0), matchers_at(&world, 1)], [vec![sent], vec![]]);
     }
 }
 
