@@ -45,8 +45,8 @@ const CEILINGS: &[(Tolerated, u32)] = &[
 #[derive(Default)]
 pub(super) struct Totals {
     runs: usize,
-    /// By case: its script, and the harms that no exemption covers.
-    failures: BTreeMap<u64, String>,
+    /// The cases with a harm that no exemption covers.
+    failures: BTreeSet<u64>,
     tolerated: Violations<Tolerated>,
     /// By the first disturbance: the runs, and the repeats and reopenings with direct pushes and with tocsin.
     repeats: BTreeMap<String, [usize; 5]>,
@@ -64,7 +64,7 @@ impl Totals {
             }
         }
         if !lines.is_empty() {
-            self.failures.insert(number, format!("case {number}: {script}{}", lines.concat()));
+            self.fail(number, script, &lines.concat());
         }
 
         let first = script.episodes.first().map(|it| format!("{:?}", it.disturbance));
@@ -82,16 +82,21 @@ impl Totals {
     /// An assertion of the world has failed, such as that the journal restores the state.
     pub(super) fn add_panic(&mut self, number: u64, script: &Script) {
         self.runs += 1;
-        self.failures.insert(number, format!("case {number}: {script}! Panic\n"));
+        self.fail(number, script, "! Panic\n");
+    }
+
+    /// Prints it at once, so that a long run can be read before it ends.
+    fn fail(&mut self, number: u64, script: &Script, harms: &str) {
+        println!("case {number}: {script}{harms}");
+        self.failures.insert(number);
     }
 
     pub(super) fn assert_clean(&self) {
-        self.failures.values().for_each(|failure| println!("{failure}"));
         let rate = |count| Rate { count, runs: MEASURED_RUNS };
         let ceilings = Vec::from_iter(CEILINGS.iter().map(|(kind, count)| (*kind, rate(*count))));
         self.tolerated.assert_within(&ceilings);
 
-        let Some(first) = self.failures.keys().next() else { return };
+        let Some(first) = self.failures.first() else { return };
         panic!(
             "{} of {} cases have failed. To repeat one, run:\n\
              TOCSIN_CASES={first} cargo test --lib long_search -- --ignored",

@@ -1,12 +1,13 @@
 //! Plays each script with local routes, with a backup, and with both. No receiver may see a difference.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
 
-use super::cases::{self, CASES};
+use super::cases::CASES;
 use super::run::{Message, Played, play};
-use super::sample;
 use super::script::{Kind, Script, Source};
 use super::setup::{Own, Recipe, Setup};
+use super::{for_each_case, sample};
 use crate::engine::tests::world::{Disturbance, Episode};
 use crate::seeds;
 
@@ -50,14 +51,15 @@ fn differences(script: &Script) -> Vec<String> {
 }
 
 fn assert_same(numbers: impl Iterator<Item = u64>) {
-    let mut failures = Vec::new();
-    for number in numbers {
-        let script = cases::script(number);
+    let failures = Mutex::new(Vec::new());
+    for_each_case(numbers, |number, script| {
         let found = differences(&script);
         if !found.is_empty() {
-            failures.push(format!("case {number}: {script}{}", found.join("\n")));
+            failures.lock().unwrap().push(format!("case {number}: {script}{}", found.join("\n")));
         }
-    }
+    });
+
+    let failures = failures.into_inner().unwrap();
     assert!(failures.is_empty(), "{} cases:\n{}", failures.len(), failures.join("\n\n"));
 }
 
