@@ -90,7 +90,11 @@ impl Ledger {
             let has_end =
                 flush_state.is_on_time() && stored.is_event() && stored.phase == Change::Firing;
             let end = if has_end { stored.end(Audience::Sender) } else { Timestamp::MAX };
-            (until.min(end) <= running_at).then_some(stored.id)
+            // A delayed one that has timed out may have missed its flush. The review decides.
+            let is_cut_short = matches!(flush_state, FlushState::Delayed { .. })
+                && stored.has_timed_out_rule()
+                && stored.end(Audience::Alertmanagers) < until;
+            (until.min(end) <= running_at && !is_cut_short).then_some(stored.id)
         });
         LateStep::Finish(state.destination.clone(), flushed.collect())
     }

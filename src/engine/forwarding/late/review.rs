@@ -121,17 +121,37 @@ impl Ledger {
                 }
             };
 
-            let latest = state.process.flushed_by(now, hold.length());
-            let holding = |until: Timestamp| FlushState::Holding { until: until.min(latest), hold };
-            changed.push((
-                stored.id,
-                unflushed.flush_state.until().map_or(FlushState::Owed(hold), holding),
-            ));
+            let flush_state = match unflushed.flush_state {
+                FlushState::Unsent | FlushState::Owed(_) => FlushState::Owed(hold),
+                sent => {
+                    let needed = self.needed_until(now, state, sent, stored);
+                    let until = needed.min(state.process.flushed_by(now, hold.length()));
+                    FlushState::Holding { until, hold }
+                }
+            };
+            changed.push((stored.id, flush_state));
         }
 
         let at = || state.destination.clone();
         dropped.extend(muted.iter().map(|(id, _)| *id));
         (vec![LateStep::Finish(at(), dropped), LateStep::Set(at(), changed)], muted)
+    }
+
+    /// By when a firing that was `sent` before its end has been flushed. Its hold runs on, unless a rule's
+    /// alert has timed out there before this review. A flush in that gap has found it resolved.
+    fn needed_until(
+        &self,
+        now: Timestamp,
+        state: &DestinationState,
+        sent: FlushState,
+        stored: &StoredAlert,
+    ) -> Timestamp {
+        let until = sent.until().unwrap_or(now);
+        let has_gap = sent.hold().is_none() && stored.has_timed_out_rule();
+        let timers = self.routing(state.destination.set).timers(&stored.alert.labels);
+        timers
+            .filter(|_| has_gap)
+            .map_or(until, |it| until.max(state.process.flushed_by(now, it.hold)))
     }
 
     fn judge(

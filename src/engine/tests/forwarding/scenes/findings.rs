@@ -185,3 +185,9 @@ fn a_target_that_timed_out_behind_a_stale_inhibitor_is_resolved_after_a_gap_in_d
     let freeze = Episode::new(Freeze(Order::AsSent), Some(0), 425..1445);
     assert_harmless(setup, &sources, &[fault(NotDiscovered, 425..1445), freeze]);
 }
+
+#[test]
+fn a_delayed_alert_that_times_out_before_its_flush_gets_a_whole_hold() {
+    let faults = [fault(Outage, 405..555), fault(Tocsin(Downtime::Kill), 480..1500)];
+    assert_harmless(forwarder(Recipe::Socket), &joining(Kind::Job, RULE, 420..505), &faults);
+}
