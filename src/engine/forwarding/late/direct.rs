@@ -39,8 +39,10 @@ impl Engine {
                 path.carries(stored, &state.destination)
                     && muting.until(routing, &stored.alert.labels).is_none()
             };
+            // A late copy that the Alertmanager already has still mutes its targets, so it stays tracked.
             let delivered = state.unflushed.iter().filter(|(slot, unflushed)| {
                 period.contains(&unflushed.fired_at)
+                    && !matches!(unflushed.flush_state, FlushState::Holding { .. })
                     && self.alerts.at(**slot).is_some_and(is_delivered)
             });
             let delivered = delivered.map(|(slot, _)| *slot).collect();

@@ -191,3 +191,14 @@ fn a_delayed_alert_that_times_out_before_its_flush_gets_a_whole_hold() {
     let faults = [fault(Outage, 405..555), fault(Tocsin(Downtime::Kill), 480..1500)];
     assert_harmless(forwarder(Recipe::Socket), &joining(Kind::Job, RULE, 420..505), &faults);
 }
+
+#[test]
+fn a_target_that_a_late_inhibitor_mutes_does_not_count_as_delivered_directly() {
+    let setup = Setup { own: Own::Backup, ..with_default_timers(Recipe::Beside) };
+    let target = Source { kind: RULE, group: "inhibitor".to_owned(), ..target(420..765) };
+    let faults = [
+        fault(Link(Condition::FailsAfterApplying(500)), 425..575),
+        blocked(Response::Closed, 695..845),
+    ];
+    assert_harmless(setup, &[inhibitor(RULE, 420..465), target], &faults);
+}
