@@ -22,6 +22,8 @@ use crate::model::{AlertId, Change, Contact, Destination, Timestamp, UpstreamMut
 
 /// How long after its hold a late inhibitor's resolve may take.
 const RESOLVE_TIME: Duration = Duration::from_secs(10);
+/// Without a fault, an inhibitor's resolve waits for at most 1s.
+const MAX_RESOLVE_DELAY: Duration = Duration::from_secs(2);
 /// How long after its return an Alertmanager may take to get the live alerts.
 const REFILL_TIME: Duration = Duration::from_secs(90);
 /// Two late alerts that inhibit each other would postpone each other forever.
@@ -228,24 +230,44 @@ impl Ledger {
         }
 
         // The Alertmanager may also have one whose resolve waits, for the gate or for its own hold.
-        // That loses no page while a peer works.
-        let has_hold = |it: &DestinationState| it.gate.reasons(now).next().is_some();
-        let is_gate_closed = has_hold(own)
-            && self.of_entry(own.destination.set).all(|it| it.health.is_failing() || has_hold(it));
-        let gated = alerts.slots().take_while(|_| is_gate_closed);
-        let gated = gated.filter(|(slot, _)| {
-            let progress = own.progress(*slot);
-            progress.is_open() && progress.is_pending(Change::Resolved)
-        });
         let unsent = own.unflushed.iter().filter(|(_, it)| it.flush_state == FlushState::Unsent);
+        // The Alertmanager may also have one whose resolve waits, for the gate or for its own hold.
         let unsent = unsent.filter_map(|(slot, _)| Some((*slot, alerts.at(*slot)?)));
         let waiting = unsent.filter(|(slot, it)| {
             own.progress(*slot).has_end() && self.ended_late(now, index, *slot, it).is_some()
         });
-        for (_, stored) in gated.chain(waiting) {
+        for (_, stored) in self.delayed_resolves(now, own, alerts).chain(waiting) {
             muting.add(routing, &stored.alert.labels, now + RESOLVE_TIME);
         }
         muting
+    }
+
+    /// The alerts that an Alertmanager has as firing, because their resolves wait in tocsin. That loses no
+    /// page while a peer has the resolve, or is about to get it.
+    fn delayed_resolves<'a>(
+        &'a self,
+        now: Timestamp,
+        own: &'a DestinationState,
+        alerts: &'a Alerts,
+    ) -> impl Iterator<Item = (AlertSlot, &'a StoredAlert)> {
+        let entry = || self.of_entry(own.destination.set);
+        let has_hold = |it: &DestinationState| it.gate.reasons(now).next().is_some();
+        let is_gate_closed =
+            has_hold(own) && entry().all(|it| it.health.is_failing() || has_hold(it));
+
+        // A backlog or a failing alert delays a resolve too, although the Alertmanager works.
+        let is_overdue = move |slot: AlertSlot, resolve: &StoredAlert| {
+            resolve.alert.updated_at + MAX_RESOLVE_DELAY < now
+                && !own.health.is_failing()
+                && own.progress(slot).has_accepted_firing()
+                && !entry().any(|it| it.has_accepted(slot))
+        };
+        alerts.slots().take_while(|_| own.balance.pending > 0).filter(move |(slot, stored)| {
+            let progress = own.progress(*slot);
+            progress.is_open()
+                && progress.is_pending(Change::Resolved)
+                && (is_gate_closed || is_overdue(*slot, stored))
+        })
     }
 
     /// Extends the holds of the muted firings at the whole entry, so that a late one ends everywhere at once.

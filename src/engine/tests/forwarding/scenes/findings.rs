@@ -202,3 +202,10 @@ fn a_target_that_a_late_inhibitor_mutes_does_not_count_as_delivered_directly() {
     ];
     assert_harmless(setup, &[inhibitor(RULE, 420..465), target], &faults);
 }
+
+#[test]
+fn a_failing_alert_that_delays_an_inhibitors_resolve_loses_no_page() {
+    let sources = [inhibitor(Kind::Job, 420..435), Source { kind: RULE, ..target(420..465) }];
+    let faults = [fault(Link(Condition::FailsBadAlert(Response::Status(500))), 425..450)];
+    assert_harmless(with_default_timers(Recipe::Socket), &sources, &faults);
+}
