@@ -177,7 +177,9 @@ impl Ledger {
         // A replica that gets the resolve later than another would open the incident again.
         let would_outlast = !was_accepted
             && stored.phase == Change::Resolved
-            && state.gate.reasons(now).next().is_some()
+            && state.gate.reasons(now).any(|(reason, _)| {
+                reason == GateReason::OtherSenders || self.lacks_group(index, stored)
+            })
             && self.flush_states(index, slot).any(|it| it.until().is_some());
 
         // The first request after an outage has the alerts that really fire. Without the status, the

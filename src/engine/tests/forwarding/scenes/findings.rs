@@ -8,8 +8,8 @@ use crate::engine::tests::forwarding::search::script::{Kind, LASTING, Source};
 use crate::engine::tests::forwarding::search::setup::{Own, Recipe, Setup};
 use crate::engine::tests::simulation::notifier::Downtime;
 use crate::engine::tests::world::Disturbance::{
-    ChangedPassword, ClockSetBack, Freeze, Link, NotDiscovered, Outage, QuickRestart, RemovedRules,
-    Replace, Tocsin,
+    ChangedPassword, ClockSetBack, Freeze, Link, NotDiscovered, Outage, QuickRestart, Reboot,
+    RemovedRules, Replace, RuleEngineRestart, Tocsin,
 };
 use crate::engine::tests::world::{Condition, Episode, Order, Response, Skew};
 
@@ -208,4 +208,17 @@ fn a_failing_alert_that_delays_an_inhibitors_resolve_loses_no_page() {
     let sources = [inhibitor(Kind::Job, 420..435), Source { kind: RULE, ..target(420..465) }];
     let faults = [fault(Link(Condition::FailsBadAlert(Response::Status(500))), 425..450)];
     assert_harmless(with_default_timers(Recipe::Socket), &sources, &faults);
+}
+
+#[test]
+fn a_late_firing_does_not_wait_at_a_replica_that_awaits_another_group() {
+    let setup = Setup::new(Recipe::PolledOnlyPath, Own::NoOne, 3);
+    let pending = Kind::Rule { hold: 300 };
+    let target = Source { group: "inhibitor".to_owned(), ..target(240..255) };
+    let sources = [source("rule", pending, 420..LASTING), inhibitor(pending, 420..765), target];
+    assert_harmless(
+        setup,
+        &sources,
+        &[fault(Reboot, 425..965), fault(RuleEngineRestart, 425..965)],
+    );
 }
