@@ -106,6 +106,14 @@ fn judge(state: &Accepted, listing: &Listing) -> Verdict {
             Verdict::Send
         }
         Some(listed) if is_own(listed, &state.alert, end) => Verdict::Send,
+        // It may be tocsin's own event without `endsAt`, applied late. It could time out before its flush.
+        Some(listed)
+            if matches!(state.timing, Timing::Ended(_))
+                && end.is_event
+                && listed.ends_at < state.alert.ends_at =>
+        {
+            Verdict::Send
+        }
         Some(_) => Verdict::Outdated,
     }
 }

@@ -222,3 +222,10 @@ fn a_late_firing_does_not_wait_at_a_replica_that_awaits_another_group() {
         &[fault(Reboot, 425..965), fault(RuleEngineRestart, 425..965)],
     );
 }
+
+#[test]
+fn an_event_that_a_frozen_alertmanager_applies_late_still_gets_its_hold() {
+    let sources = joining(Kind::Job, Kind::OpenEnded { is_resolved: true }, 420..765);
+    let faults = [fault(Freeze(Order::Reversed), 405..945)];
+    assert_harmless(with_default_timers(Recipe::Port), &sources, &faults);
+}
