@@ -42,10 +42,10 @@ impl Story<'_> {
             && restarts.any(|it| it.contains(&firing.start) && at <= it.end + hold)
     }
 
-    /// Returns true if direct pushes close it early too, or have not opened it.
+    /// Returns true if direct pushes close it early too, or had not opened it before that second.
     fn closes_anyway(&self, closing: Notice, firing: &Range<u64>) -> bool {
         let closes = |notices| self.early_closings(notices).any(|(_, it)| it == firing);
-        closes(&self.direct) || closes(&self.reference) || !self.direct.is_open_at(closing.at)
+        closes(&self.direct) || closes(&self.reference) || !self.direct.is_open_at(closing.at - 1)
     }
 
     /// Returns true if the grace covers all that happens to the alert's rule.
