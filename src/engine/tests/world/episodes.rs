@@ -10,7 +10,7 @@ use crate::engine::tests::sim::{Answer, RULE_LINK, secs};
 use crate::engine::tests::simulation::notifier::Downtime;
 
 /// No whole number of minutes, or a later process could report exactly the start time of an earlier one.
-const CLOCK_STEP: u64 = 130;
+pub(crate) const CLOCK_STEP: u64 = 130;
 
 /// What the ongoing episodes do to one replica.
 #[derive(Default, PartialEq)]

@@ -38,6 +38,7 @@ use std::time::Duration;
 
 pub(super) use self::alertmanager::{Alertmanager, CUT, ENTRY, Lagging, Link, Skew};
 pub(super) use self::disturbance::{Disturbance, Episode, Order, Part};
+pub(super) use self::episodes::CLOCK_STEP;
 pub(super) use self::link::{
     BAD_ALERT, Condition, LateRequests, Request, RequestOutcome, Response, read_late,
 };

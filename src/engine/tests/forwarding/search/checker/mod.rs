@@ -12,7 +12,7 @@ pub(super) use self::story::{Receiver, Story};
 use super::run::{Message, Observed};
 use super::script::{Role, Script, VALIDITY};
 use super::setup::{Own, Recipe};
-use crate::engine::tests::world::{Disturbance, MINUTE};
+use crate::engine::tests::world::{CLOCK_STEP, Disturbance, MINUTE};
 
 /// How long tocsin may take to find that a fault has ended.
 const RECONNECT: u64 = 35;
@@ -124,7 +124,12 @@ impl Story<'_> {
                 let own = all.iter().filter(|it| it.alerts.contains_key(&self.source.name));
                 own.map(|it| it.flushed_at).filter(|at| death.contains(at)).max()
             };
-            let allowed = last(&direct.switch).unwrap_or(0).max(death.start + VALIDITY) + MINUTE;
+            // The last push is valid for longer once its sender's clock is set back, on any path.
+            let valid = death.start..death.start + VALIDITY;
+            let steps = script.periods_of(Disturbance::ClockSetBack);
+            let steps = steps.filter(|it| valid.contains(&it.start)).count() as u64;
+            let timeout = valid.end + steps * CLOCK_STEP;
+            let allowed = last(&direct.switch).unwrap_or(0).max(timeout) + MINUTE;
             last(&tocsin.switch).filter(|at| *at > allowed).map(|at| (Harm::FedSwitch, at))
         };
         deaths.filter(|_| script.setup.recipe != Recipe::Pair).filter_map(fed_too_long).collect()
