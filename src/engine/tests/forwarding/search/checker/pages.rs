@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::Harm;
 use super::story::{Notice, Receiver, Story};
+use super::{GRACE, Harm};
 use crate::engine::tests::forwarding::search::script::{Kind, Role, Source, VALIDITY};
 use crate::engine::tests::forwarding::search::setup::Recipe;
 use crate::engine::tests::world::{Disturbance, Episode, MINUTE, Part, STEP};
@@ -93,9 +93,16 @@ impl Story<'_> {
         // A late inhibitor waits for its live targets, and the late ones wait for it.
         let waits = if matches!(self.source.role, Role::Inhibitor | Role::Target) { 3 } else { 1 };
         let report = if self.receiver == Receiver::Backup { MISSED_PAGES_INTERVAL } else { 0 };
-        // Without the grace, a rule's alert waits for its next push, or else for its timeout.
-        let removal = self.script.removal(self.source).filter(|_| !setup.has_grace());
-        let timeout = removal.map_or(0, |it| it.start + VALIDITY);
+        // A rule's alert that lacks the grace, or that tocsin has only restored, waits for its next push. If
+        // its rule is removed, it waits for its timeout.
+        let timeout = self.script.removal(self.source).map_or(0, |removal| {
+            let mut faults = self.faults(start, removal.start);
+            match (setup.has_grace(), faults.any(|it| it.disturbance.downtime().is_some())) {
+                (false, _) => removal.start + VALIDITY,
+                (true, true) => removal.start + VALIDITY + GRACE,
+                (true, false) => 0,
+            }
+        });
         due.at.max(self.script.faults_end()).max(timeout)
             + setup.start_delay
             + waits * self.recovery()
