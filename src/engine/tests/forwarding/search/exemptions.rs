@@ -261,7 +261,13 @@ fn restores_page_to_log(story: &Story<'_>, firing: &Range<u64>) -> bool {
         pager.received.closings().filter(|it| it.at <= firing.start + story.recovery());
     closings.any(|closing| {
         let mut crashes = crashes(story, closing.at, closing.at + SAVE_INTERVAL.as_secs());
-        crashes.any(|it| firing.start <= it.period.start || story.source.role != Role::Plain)
+        crashes.any(|crash| {
+            // No firing waits for a status, without which tocsin does not know of the restart.
+            let is_unknown = story
+                .faults(crash.period.end, crash.period.end)
+                .any(|it| hides_status(it) && firing.start <= it.period.end);
+            firing.start <= crash.period.start || story.source.role != Role::Plain || is_unknown
+        })
     })
 }
 
@@ -273,6 +279,11 @@ fn times_out_before_reload(story: &Story<'_>, firing: &Range<u64>) -> bool {
     };
     let mut faults = story.faults(firing.end, recovered_at(story, firing.end + GRACE + VALIDITY));
     story.group().any(times_out) && faults.any(|it| it.disturbance == Disturbance::Reload)
+}
+
+fn hides_status(fault: &Episode) -> bool {
+    matches!(fault.disturbance, Disturbance::Freeze(_))
+        || fault.disturbance.condition().is_some_and(Condition::fails_reads)
 }
 
 fn hides_pushes(fault: &Episode, source: &Source) -> bool {
