@@ -169,10 +169,10 @@ impl Cause {
             Self::GraceMutes => story.source.role == Role::Target && grace_may_mute(story),
             Self::LateInhibitor => has_late_inhibitor_at_twin(story),
             Self::Twins => {
-                // Each ends its late alert at another time.
+                // Each ends its late alert at another time, or passes on its own rule engine's resolves.
                 story.script.setup.recipe == Recipe::Pair
                     && story.source.is_rule()
-                    && story.source.role == Role::Target
+                    && story.observed.tocsin.sent_late.contains(&story.source.name)
                     && story.faults(firing.start, firing.end).next().is_some()
             }
             Self::FlakyLink => is_at_pager && has_flaky_link(story, at),
