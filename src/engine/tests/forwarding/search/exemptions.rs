@@ -473,10 +473,19 @@ fn ends_muted(story: &Story<'_>, source: &Source) -> bool {
     })
 }
 
+/// From when the firing can page.
 fn unmuted_at(story: &Story<'_>, firing: &Range<u64>) -> u64 {
-    match story.source.role {
-        Role::Silenced { until } => until.max(firing.start),
+    // A rule engine that was down at the start reports it after the rule's `for`.
+    let mut restarts = story.script.periods_of(Disturbance::RuleEngineRestart);
+    let start = match (story.source.kind, restarts.find(|it| it.contains(&firing.start))) {
+        (Kind::Rule { hold }, Some(restart)) if story.script.setup.recipe != Recipe::Pair => {
+            restart.end + hold
+        }
         _ => firing.start,
+    };
+    match story.source.role {
+        Role::Silenced { until } => until.max(start),
+        _ => start,
     }
 }
 
