@@ -7,6 +7,7 @@
 
 mod error;
 mod event;
+mod firing;
 mod format;
 mod handle;
 mod pages;
@@ -21,6 +22,10 @@ mod zone;
 pub use error::HistoryError;
 pub(crate) use event::PushKind;
 pub use event::{HistoryEvent, PushOrigin};
+pub(crate) use firing::{
+    AtReceivers, Decider, FiringEvidence, FiringRecord, GroupMute, Impact, Logs, Missing, MuteKind,
+    Reach, Target, TargetState, describe_decision, leading_page, matching_routes, receiver_of,
+};
 pub use format::file::{recorded_until, unreadable_files};
 pub use format::texts::{AlertContent, Origin};
 pub(crate) use format::upstream::integration_name;

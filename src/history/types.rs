@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::Zone;
-use crate::model::Timestamp;
+use crate::engine::StatusView;
+use crate::model::{LabelSet, Timestamp};
 
 /// An alert flaps if it fires again this soon after it resolved.
 const FLAP_WINDOW: Duration = Duration::from_mins(30);
@@ -53,6 +54,23 @@ impl RecordedFiring {
     #[must_use]
     pub fn began(&self) -> Timestamp {
         self.starts_at.min(self.accepted_at)
+    }
+
+    /// The time whose configuration applies to it. An alert that arrives after its end is routed on
+    /// arrival.
+    pub(crate) fn routed_at(&self) -> Timestamp {
+        self.resolved_at.map_or(Timestamp::MAX, |end| end.max(self.accepted_at))
+    }
+
+    /// Ends a firing that the engine does not have. The history learns of a timeout only at the next
+    /// sweep.
+    pub(crate) fn end_as_in(&mut self, live: &StatusView, labels: &LabelSet) {
+        // The history is read after the engine, so it may have an alert that has just arrived.
+        if self.resolved_at.is_none() && self.received_at[0] <= live.at {
+            let timed_out = live.timed_out.iter().find(|alert| alert.labels == *labels);
+            self.timed_out = timed_out.is_some();
+            self.resolved_at = Some(timed_out.map_or(live.at, |alert| alert.ends_at));
+        }
     }
 
     /// Returns true if it ended as it started, as a resolve without a `startsAt` does.

@@ -99,18 +99,20 @@ pub use self::notification::{
     DeliveryId, DeliveryOutcome, FailureReason, Notification, NotificationReason, Receipt,
     has_unknown_outcome,
 };
+pub use self::outcome::answer::{Answer, Forwarding, LATE_AFTER, Outcome};
 pub use self::outcome::facts::{
     AtBackup, BackupCause, FiringFacts, FiringPhase, Hold, LostEvidence, Obstacle, PageEvidence,
     PageRoute, PageStage, PagerFacts,
 };
-pub use self::outcome::judge::{Judgment, PageOutcome, PageReason};
+pub use self::outcome::judge::{Judgment, PageOutcome, PageReason, Tone};
 pub use self::outcome::loss::PageLoss;
 pub use self::outcome::pages_missed::PagesMissed;
 pub use self::outcome::progress::Progress;
-pub use self::outcome::record::{Answer, AtReceivers, FiringRecord, Forwarding, LATE_AFTER};
 pub use self::outcome::words::{WordedOutcome, utc};
 pub use self::percent::{hex, percent_encode, query_escape};
-pub use self::printable::{clip, printable, printable_line, truncate_for_display};
+pub use self::printable::{
+    clip, name_list, printable, printable_line, sentence, truncate_for_display,
+};
 pub use self::quote::{
     Unit, format_label_set, quote, quote_with, shell_word, unquote, unquote_bytes, unquote_unit,
 };

@@ -56,6 +56,30 @@ fn needs_escape(character: char) -> bool {
         || (character.is_control() && !matches!(character, '\n' | '\t'))
 }
 
+/// Ends a sentence whose last part, such as an error, may have its own punctuation.
+#[must_use]
+pub fn sentence(text: &str) -> String {
+    let text = text.trim_end().trim_end_matches(['.', ',', ':', ';', ' ']);
+    if text.ends_with(['?', '!', '…']) { text.to_owned() } else { format!("{text}.") }
+}
+
+/// Formats `a`, `a and b`, `a, b and c`, or `a, b, c and 2 others`.
+#[must_use]
+pub fn name_list(names: &[impl AsRef<str>]) -> String {
+    const MAX_NAMES: usize = 4;
+
+    let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
+    match names.split_last() {
+        None => String::new(),
+        Some((only, [])) => (*only).to_owned(),
+        Some((last, rest)) if names.len() <= MAX_NAMES => format!("{} and {last}", rest.join(", ")),
+        Some(_) => {
+            let (named, others) = names.split_at(MAX_NAMES - 1);
+            format!("{} and {} others", named.join(", "), others.len())
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -80,7 +80,7 @@ const tests = {
 
     await open(`history?since=${since}`);
     const row = page.locator('.log li', { hasText: 'Short' }).first();
-    assert.equal(/No local route notified: it ended within group_wait/.test(await row.innerText()), setup !== 'a forwarder');
+    assert.equal(/ended within group_wait \(2m\), so local was not notified/.test(await row.innerText()), setup !== 'a forwarder');
     if (setup !== 'both roots') return;
     await open('report');
     await page.getByRole('region', { name: 'Should have paged' }).getByText('It ended within group_wait').waitFor();

@@ -16,11 +16,11 @@ use crate::engine::{
     LiveAlert, LiveGroup, LiveMember, Mode, MuteReason, Pagers, Paging, SilenceReach, StatusView,
     Target, Withheld, muted_in_all,
 };
+use crate::history::{GroupMute, Reach, leading_page};
 use crate::model::{
-    Alert, AlertId, AtReceivers, Confirmation, ConfirmationState, FiringRecord, Judgment, LabelSet,
-    Silence, Timestamp, UpstreamMute,
+    Alert, AlertId, Confirmation, ConfirmationState, Judgment, LabelSet, Silence, Timestamp,
+    UpstreamMute,
 };
-use crate::views::explain::GroupMute;
 
 /// Holds the most recent [`AlertTable`].
 #[derive(Debug, Default)]
@@ -207,14 +207,12 @@ impl AlertTable {
     /// The alert's outcome at its pagers, if that is the headline.
     pub(super) fn leading_page(&self, index: usize) -> Option<Judgment<'_>> {
         let alert = &self.live.alerts[index];
-        let own = match self.live.has_both_paths() {
-            true if self.paged.contains(&alert.id) => AtReceivers::Notified(Vec::new()),
-            true if self.notified.contains(&alert.id) => AtReceivers::OnlyChat(Vec::new()),
-            true => AtReceivers::Pending,
-            false => AtReceivers::Absent,
+        let reach = match (self.paged.contains(&alert.id), self.notified.contains(&alert.id)) {
+            (true, _) => Reach::Pager,
+            (false, true) => Reach::Chat,
+            (false, false) => Reach::NoOne,
         };
-        FiringRecord { facts: alert.facts.as_deref(), own, ..FiringRecord::default() }
-            .leading_page()
+        leading_page(alert.facts.as_deref()?, self.live.has_both_paths().then_some(reach))
     }
 
     /// Builds the table, reusing from `before` what depends only on an alert's labels.

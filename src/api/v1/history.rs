@@ -60,14 +60,14 @@ pub(crate) async fn list(
 
 pub(super) fn find(
     history: &History,
-    live: &StatusView,
+    live: &Arc<StatusView>,
     alertmanager_plans: &[Arc<Plan>],
     query: &Query,
     mode: MatcherMode,
     has_peers: bool,
 ) -> Result<Value, Box<Response>> {
     let hours = number::<u32>(query, "hours")?.unwrap_or(0).min(MAX_HOURS);
-    let search = parse_search(query, mode, live, hours)?;
+    let search = Search { has_peers, ..parse_search(query, mode, live, hours)? };
 
     let gaps = history.gaps().map_err(|error| history_error(&error))?;
     let found = history.search(&search).map_err(|error| history_error(&error))?;
@@ -100,7 +100,7 @@ pub(super) fn find(
 fn parse_search(
     query: &Query,
     mode: MatcherMode,
-    live: &StatusView,
+    live: &Arc<StatusView>,
     hours: u32,
 ) -> Result<Search, Box<Response>> {
     let text =
@@ -109,6 +109,8 @@ fn parse_search(
     let lists_unforwarded = live.has_both_paths() || (live.forwards && !live.has_outcomes);
 
     Ok(Search {
+        live: Some(Arc::clone(live)),
+        has_peers: false,
         labels: filter(query, mode)?,
         text: text("text").unwrap_or_default(),
         receiver: text("receiver"),

@@ -53,3 +53,9 @@ impl History {
         Ok(ConfigHistory { periods, first_at, last_at })
     }
 }
+
+/// The configuration at this time. The `periods` are newest first.
+pub(crate) fn rules_at(periods: &[(Timestamp, Rules)], at: Timestamp) -> Option<&Rules> {
+    let period = periods.iter().find(|(loaded_at, _)| *loaded_at <= at);
+    period.or_else(|| periods.last()).map(|(_, rules)| rules)
+}

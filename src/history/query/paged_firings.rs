@@ -9,13 +9,14 @@ use super::activity::Activity;
 use super::activity::record::{ActivityRecord, Trouble};
 use super::older_facts::{FiringRows, is_page};
 use crate::engine::Paging;
+use crate::history::firing::{FiringEvidence, FiringRecord};
 use crate::history::format::upstream::subject_of;
 use crate::history::pages::Sender;
-use crate::history::pages::is_pager;
+use crate::history::records::{NotificationOutcome, NotificationRecord};
+use crate::history::rules::Rules;
 use crate::history::types::RecordedFiring;
 use crate::model::{
-    AtReceivers, ConfirmationSubject, FiringFacts, FiringRecord, Forwarding, HashedMap,
-    PageEvidence, Timestamp,
+    ConfirmationSubject, FiringFacts, Forwarding, HashedMap, PageEvidence, Timestamp,
 };
 
 #[derive(Debug)]
@@ -28,23 +29,8 @@ pub struct PagedFiring {
     pub backup_paged_at: Option<Timestamp>,
     /// The receivers that local routes have notified of it.
     pub local: BTreeSet<SmolStr>,
-    /// Whether one of those notifications went to a pager.
-    is_paged_locally: bool,
-    /// Set if it was accepted late.
-    late: Option<Forwarding>,
-}
-
-impl PagedFiring {
-    #[must_use]
-    pub fn record(&self, has_backup: bool) -> FiringRecord<'_> {
-        FiringRecord {
-            forwarding: self.late.unwrap_or_default(),
-            facts: Some(&self.facts),
-            paged_after: self.paged_at.map(|at| at.since(self.times.accepted_at)),
-            has_backup,
-            own: AtReceivers::of(self.local.iter().map(|it| (it.as_str(), self.is_paged_locally))),
-        }
-    }
+    /// Its receivers are only those that were sent a request.
+    pub(crate) record: FiringRecord,
 }
 
 impl Activity {
@@ -99,6 +85,7 @@ impl Activity {
     pub(crate) fn paged_firings(
         &self,
         paging: &Paging,
+        rules: &Rules,
         has_local_routes: bool,
         until: Timestamp,
     ) -> impl Iterator<Item = PagedFiring> {
@@ -112,19 +99,65 @@ impl Activity {
                 Arc::new(rows.decode(labels.map(|it| paging.facts(it)), until))
             };
             let local = || rows.local.iter().filter(|page| page.delivered_at.is_some());
-            let pagers = &paging.flags().pagers;
+            let facts = rows.facts.cloned().unwrap_or_else(decoded);
+            let late = self.forwarded_late.get(&(alert, rows.times.accepted_at)).copied();
+            let other = if rows.is_forwarded { Forwarding::Unknown } else { Forwarding::GivenUp };
+            let evidence = FiringEvidence {
+                times: rows.times,
+                rules: Some(rules),
+                pagers: Some(&paging.flags().pagers),
+                forwarded: Some(late.unwrap_or(other)),
+                facts: Some(&facts),
+                notifications: &notifications(&rows),
+                ..FiringEvidence::default()
+            };
             PagedFiring {
                 alert,
                 times: rows.times,
-                facts: rows.facts.cloned().unwrap_or_else(decoded),
+                record: evidence.record(),
+                facts,
                 paged_at: rows.pages().next().map(|page| page.at),
                 backup_paged_at: rows.own.iter().filter_map(|page| page.delivered_at).min(),
                 local: local().map(|page| page.receiver.clone()).collect(),
-                is_paged_locally: local().any(|it| is_pager(pagers, &it.receiver, &it.integration)),
-                late: self.forwarded_late.get(&(alert, rows.times.accepted_at)).copied(),
             }
         })
     }
+}
+
+/// The rows that a firing's record needs, newest first.
+fn notifications(rows: &FiringRows<'_>) -> Vec<NotificationRecord> {
+    let at_pagers = rows.observed.iter().filter_map(|one| {
+        let pager = one.pager.as_ref()?;
+        Some(NotificationRecord {
+            at: one.at,
+            outcome: one.outcome,
+            receiver: pager.receiver.to_string(),
+            integration: pager.integration.to_string(),
+            firing: one.is_firing,
+            ..NotificationRecord::default()
+        })
+    });
+
+    let local = rows.local.iter().map(|page| (page, false));
+    let own = local.chain(rows.own.iter().map(|page| (page, true))).map(|(page, backup)| {
+        let trouble = page.trouble.as_deref();
+        NotificationRecord {
+            at: page.delivered_at.unwrap_or(page.at),
+            outcome: match page.delivered_at {
+                Some(_) => NotificationOutcome::Notified,
+                None => NotificationOutcome::Failed,
+            },
+            receiver: page.receiver.to_string(),
+            integration: page.integration.to_string(),
+            firing: true,
+            reason: trouble.map(|it| it.error.clone()).unwrap_or_default(),
+            attempts: u32::from(page.sender == Sender::Tocsin),
+            unconfirmed: trouble.is_some_and(|it| it.may_have_arrived),
+            backup,
+            ..NotificationRecord::default()
+        }
+    });
+    at_pagers.chain(own).rev().collect()
 }
 
 /// The firings of each alert, oldest first.

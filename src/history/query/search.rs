@@ -3,13 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashSet};
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::names::{AlertName, add_names};
 use super::unnotified::Firings;
 use super::{alerts, outcomes};
-use crate::engine::DecisionReason;
+use crate::engine::{DecisionReason, StatusView};
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::Span;
 use crate::history::format::schema::{millis, timestamp};
@@ -54,6 +55,10 @@ pub struct Search {
     pub unforwarded_at: Option<Timestamp>,
     /// The label hashes of the alerts that tocsin is still trying to forward.
     pub pending: HashSet<u64>,
+    /// The engine's state, which completes the record of a firing that has not ended.
+    pub live: Option<Arc<StatusView>>,
+    /// True if cluster peers may notify instead.
+    pub has_peers: bool,
     /// Inclusive.
     pub since: Option<Timestamp>,
     /// Inclusive.

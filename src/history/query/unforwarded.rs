@@ -10,7 +10,7 @@ use std::sync::PoisonError;
 use rusqlite::Connection;
 
 use super::activity::MAX_BYTES;
-use super::answers::rules_at;
+use super::configs::rules_at;
 use super::forwards::{Forwards, is_settled};
 use super::search::{Search, SearchEntry};
 use crate::history::error::HistoryError;
@@ -21,7 +21,7 @@ use crate::history::handle::History;
 use crate::history::records::NotificationOutcome;
 use crate::history::rules::Rules;
 use crate::history::types::{Gap, RecordedFiring};
-use crate::model::{FiringRecord, Forwarding, HashedMap, LabelSet, PagesMissed, Timestamp};
+use crate::model::{Forwarding, HashedMap, LabelSet, PagesMissed, Timestamp};
 
 /// The memory of a firing, with its copy in a search.
 const FIRING_BYTES: usize = 2 * size_of::<Span>();
@@ -185,7 +185,7 @@ fn entry(at: Timestamp, lost_at: Option<Timestamp>, firings: &[&Span]) -> Search
         alert: firings.first().map(|span| span.alert).unwrap_or_default(),
         count: firings.len() as u64,
         why: if is_waiting { "waiting" } else { "" }.to_owned(),
-        reason: FiringRecord { forwarding, ..FiringRecord::default() }.answer().reason,
+        reason: forwarding.judge().map(|(.., reason)| reason.to_owned()).unwrap_or_default(),
         firings: firings.iter().map(|span| span.alert).collect(),
         contents: firings.iter().map(|span| span.texts).collect(),
         ..SearchEntry::default()

@@ -6,7 +6,7 @@
 //!
 //! | Question | Module |
 //! |---|---|
-//! | What became of it on each path, and did it page? | `record` |
+//! | Which answers can a firing have? | `answer` |
 //! | What is recorded about its pagers and the backup? | `facts` |
 //! | Which outcome and reason follow from that? | `judge` |
 //! | Was a page lost? | `loss` |
@@ -14,10 +14,10 @@
 //! | Which labels does the alert about lost pages have? | `pages_missed` |
 //! | How far has a page come that is still open? | `progress` |
 
+pub(super) mod answer;
 pub(super) mod facts;
 pub(super) mod judge;
 pub(super) mod loss;
 pub(super) mod pages_missed;
 pub(super) mod progress;
-pub(super) mod record;
 pub(super) mod words;

@@ -5,7 +5,6 @@
 //! `wording` renders the result once, as the `response` that the CLI and the web UI display.
 
 mod evidence;
-mod mute;
 mod relabel_drops;
 pub(crate) mod response;
 mod verdict;
@@ -14,7 +13,6 @@ mod wording;
 pub(crate) use evidence::{
     ExplainError, Question, RuleEvidence, Sources, check_receiver, gather, receiver_of,
 };
-pub(crate) use mute::GroupMute;
 pub(crate) use relabel_drops::{RelabelDrop, RelabelDrops};
 pub(crate) use wording::{gap_notes, host, is_internal_label, render, render_absence};
 

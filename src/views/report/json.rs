@@ -89,10 +89,11 @@ pub(super) fn render(
     let has_local_routes = has_second_root || delivers(&request.rules);
     let mut all = Vec::new();
     if let Some(paging) = &request.scope.paging {
-        let firings =
-            activity.paged_firings(paging, has_local_routes, request.until).filter_map(|firing| {
+        let firings = activity
+            .paged_firings(paging, &request.rules, has_local_routes, request.until)
+            .filter_map(|firing| {
                 let must_page = activity.must_page.contains(&firing.alert);
-                Paged::new(firing, must_page, !delivers(&request.rules))
+                Paged::new(firing, must_page)
             });
         all.extend(firings);
         all.sort_by_key(|paged| (paged.at, paged.firing.alert));

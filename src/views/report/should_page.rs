@@ -20,7 +20,7 @@ pub(super) struct Paged {
 
 impl Paged {
     /// `None` if it is not for a pager, or still waits for its flush.
-    pub(super) fn new(firing: PagedFiring, must_page: bool, has_backup: bool) -> Option<Self> {
+    pub(super) fn new(firing: PagedFiring, must_page: bool) -> Option<Self> {
         let judgment = firing.facts.judge();
         let got = match judgment.reason {
             PageReason::BackupPaged(_, cause) if is_repeat(&firing, cause) => Got::Pager,
@@ -31,7 +31,7 @@ impl Paged {
         let at = if got == Got::Pager { firing.paged_at } else { firing.backup_paged_at };
         Some(Self {
             outcome: judgment.outcome(),
-            answer: firing.record(has_backup).answer(),
+            answer: firing.record.answer(),
             got,
             at: at.unwrap_or(firing.times.accepted_at),
             firing,

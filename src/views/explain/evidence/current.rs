@@ -9,9 +9,8 @@ use crate::engine::{
     DecisionReason, ForwardStatus, LiveAlert, MuteReason, NextEscalation, NotifyStatus, Root,
     RouteOptions, StatusView, Withheld, muted_in_all,
 };
-use crate::history::{Rule, Rules};
+use crate::history::{GroupMute, Rule, Rules};
 use crate::model::{Alert, MatchType, Silence, SilenceMatcher, Timestamp, truncate_for_display};
-use crate::views::explain::mute::GroupMute;
 
 const MAX_UNUSABLE_SILENCES: usize = 2;
 

@@ -236,7 +236,9 @@ fn older_facts(
     let activity =
         read(sources, |history| history.activity(&(evidence.began..=end), Duration::MAX, &scope))?;
     let has_local_routes = sources.live.has_both_paths();
-    let firings = activity.iter().flat_map(|it| it.paged_firings(paging, has_local_routes, end));
+    let firings = activity
+        .iter()
+        .flat_map(|it| it.paged_firings(paging, &sources.rules, has_local_routes, end));
     let begun = firings.filter(|it| it.alert == alert && it.times.began() <= evidence.began);
     Ok(begun.last().map(|firing| firing.facts))
 }

@@ -8,8 +8,7 @@ use super::text::{outcome_text, route_name, verdict_text};
 use super::{period, timeline, upstream_events};
 use crate::history::{NotificationRecord, Rule, Zone};
 use crate::model::{
-    Fingerprint, FiringFacts, LabelSet, PageOutcome, Timestamp, format_duration, quote,
-    truncate_for_display,
+    Fingerprint, LabelSet, PageOutcome, Timestamp, format_duration, quote, truncate_for_display,
 };
 use crate::views::explain::evidence::{
     AlertEvidence, MatchedRoute, Mismatch, Mode, MuteKind, Unmatched, distinct,
@@ -115,15 +114,9 @@ fn alertmanager_routes(evidence: &AlertEvidence) -> Vec<AlertmanagerRoute> {
     evidence.following.routes.iter().map(|(path, receiver)| render(path, receiver)).collect()
 }
 
-/// `None` if the answer is no outcome, as for chat.
-fn facts_in_question(evidence: &AlertEvidence) -> Option<FiringFacts> {
-    evidence.facts.as_ref()?.at_receiver(evidence.receiver.as_deref())
-}
-
 fn summary(evidence: &AlertEvidence, verdict: &Verdict<'_>, zone: &Zone) -> Summary {
     let sentences = Sentences { evidence, verdict, zone };
-    let facts = facts_in_question(evidence);
-    let record = record::latest(evidence, verdict, facts.as_ref());
+    let record = record::latest(evidence);
     let text = match record.leading_page() {
         Some(judgment) => {
             outcome_text(verdict, judgment.worded(), sentences.beside_outcome(judgment.reason))

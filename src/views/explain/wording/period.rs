@@ -51,9 +51,7 @@ pub(super) fn firings(evidence: &AlertEvidence) -> Vec<Firing> {
 
         let pages = parts.iter().map(|(index, _)| evidence.earlier_pages(*index));
         let pages = pages.collect::<Option<Vec<_>>>().map(|all| all.concat());
-        let facts = evidence.past.facts.get(&newest.starts_at);
-        let facts = facts.and_then(|facts| facts.at_receiver(evidence.receiver.as_deref()));
-        let record = record::earlier(evidence, *index, pages.as_deref(), facts.as_ref());
+        let record = record::earlier(evidence, *index, pages.as_deref());
 
         let counts = pages.as_deref().map(counts);
         Some(Firing {

@@ -4,11 +4,9 @@ use std::time::Duration;
 
 use crate::history::{Gap, Rule, Zone};
 use crate::model::{Forwarding, Progress, Timestamp, WordedOutcome, format_duration};
+pub(super) use crate::model::{name_list as list, sentence};
 use crate::views::explain::response::{self, Summary};
 use crate::views::explain::verdict::{Cause, Kind, Verdict};
-
-/// Longer lists of names are cut off.
-const MAX_NAMES: usize = 4;
 
 /// The length of a verdict's summary, which is read in ten seconds.
 const MAX_SUMMARY_WORDS: usize = 25;
@@ -104,12 +102,6 @@ pub(super) fn capitalize(phrase: &str) -> String {
     }
 }
 
-/// Ends a sentence whose last part, such as an error, may have its own punctuation.
-pub(super) fn sentence(text: &str) -> String {
-    let text = text.trim_end().trim_end_matches(['.', ',', ':', ';', ' ']);
-    if text.ends_with(['?', '!', '…']) { text.to_owned() } else { format!("{text}.") }
-}
-
 /// Returns a sentence for each gap. Of several in a row of the same kind, only the first is named.
 pub(crate) fn gap_notes<'a>(gaps: impl Iterator<Item = &'a Gap>, zone: &Zone) -> Vec<String> {
     let mut gaps: Vec<&Gap> = gaps.collect();
@@ -143,20 +135,6 @@ pub(crate) fn host(url: &str) -> &str {
 /// Formats a duration in whole seconds.
 pub(super) fn seconds(duration: Duration) -> String {
     format_duration(Duration::from_secs(duration.as_secs()))
-}
-
-/// Formats `a`, `a and b`, `a, b and c`, or `a, b, c and 2 others`.
-pub(super) fn list(names: &[impl AsRef<str>]) -> String {
-    let names: Vec<&str> = names.iter().map(AsRef::as_ref).collect();
-    match names.split_last() {
-        None => String::new(),
-        Some((only, [])) => (*only).to_owned(),
-        Some((last, rest)) if names.len() <= MAX_NAMES => format!("{} and {last}", rest.join(", ")),
-        Some(_) => {
-            let (named, others) = names.split_at(MAX_NAMES - 1);
-            format!("{} and {} others", named.join(", "), others.len())
-        }
-    }
 }
 
 /// Formats names as the subject of a verb, given its singular and plural.
