@@ -96,8 +96,7 @@ step_the_setup_works() {
 step_it_works_with_a_password_at_tocsin_too() {
   guide_require_a_password
   the_job_and_the_rule_engine_reach_alertmanager SecondFailed
-  curl -fsS -u "tocsin:$(</etc/tocsin/password)" -o metrics localhost:9095/metrics
-  grep -x 'tocsin_pushes_rejected_total{code="401"} 0' metrics
+  curl -fsS -u "tocsin:$(</etc/tocsin/password)" localhost:9095/metrics | grep -x 'tocsin_pushes_rejected_total{code="401"} 0'
 
   retry prints '"1"' curl -fsS 'localhost:9090/api/v1/query?query=up'
   a_missed_page_reaches_the_local_route_and_the_backup
