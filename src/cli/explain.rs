@@ -1,5 +1,5 @@
-//! `tocsin explain`: whether an alert was notified, and why. The server decides and words the
-//! verdict; this lays it out.
+//! `tocsin explain`: whether an alert paged, and why. The server builds and words its record, and this
+//! lays it out.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -13,9 +13,7 @@ use super::connection::Connection;
 use super::selector::selector;
 use super::terminal::Screen;
 use super::time::{format_local, parse_time, zone};
-use crate::model::{
-    LabelMap, PageOutcome, WordedOutcome, printable, printable_line, truncate_for_display,
-};
+use crate::model::{Answer, LabelMap, printable, printable_line, truncate_for_display};
 use crate::views::explain::is_internal_label;
 use crate::views::explain::response::{Explanation, NoAlert, Position, Summary};
 
@@ -37,7 +35,7 @@ pub(super) struct Explain {
     /// Only consider this receiver.
     #[arg(long, value_name = "NAME")]
     receiver: Option<String>,
-    /// Explain the state at this time: 03:12, -3h or 2026-12-17T03:12:00Z. Default: now.
+    /// Explain the firing of this time: 03:12, -3h or 2026-12-17T03:12:00Z. Default: the latest.
     #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
     at: Option<Timestamp>,
     /// Also list the routes and inhibition rules that do not match, each with its first failing
@@ -62,62 +60,51 @@ impl Explain {
         }
         let json = format!("{response}\n");
         let (text, verdict) = if status == StatusCode::NOT_FOUND {
-            let NoAlert { error, mut verdict, .. } = self.connection.decode(response)?;
-            verdict.text = error;
-            (join(&verdict_lines(None, &verdict)), verdict)
+            let NoAlert { verdict, .. } = self.connection.decode(response)?;
+            let details = verdict.details.iter().map(|detail| format!("  {detail}"));
+            (join(&[vec![first_line(&verdict)], details.collect()]), verdict)
         } else {
             let response: Explanation = self.connection.decode(response)?;
-            (render(&response, self.at, self.verbose), response.verdict.summary)
+            (render(&response, self.verbose), response.verdict.summary)
         };
         let shown = if self.json { json } else { Screen::stdout().fit(&text) };
         print!("{}", printable(&shown));
-        Ok(ExitCode::from(exit_code(&verdict)))
+        Ok(ExitCode::from(verdict.exit_code()))
     }
 }
 
-const fn exit_code(verdict: &Summary) -> u8 {
-    match (verdict.notified, verdict.known) {
-        _ if matches!(
-            verdict.outcome,
-            Some(WordedOutcome { outcome: PageOutcome::Missed, .. })
-        ) =>
-        {
-            1
-        }
-        (true, _) => 0,
-        (false, true) => 1,
-        (false, false) => 3,
-    }
-}
-
-fn outcome_name(worded: &WordedOutcome) -> String {
-    worded.outcome.name().replace('_', " ").to_uppercase()
-}
-
-/// The firing's outcome, where it has one.
+/// The firing's answer. An alert that has not fired has none.
 fn headline(verdict: &Summary) -> String {
-    match (&verdict.outcome, verdict.label.as_str()) {
-        (Some(outcome), _) => outcome_name(outcome),
-        (None, _) if verdict.resolve_only => "NOTHING FIRED".to_owned(),
-        // The JSON keeps the older name.
-        (None, "FALLBACK") => "BACKUP PAGED".to_owned(),
-        (None, label) => label.to_owned(),
+    match &verdict.answer {
+        Some(answer) => answer.headline(),
+        None if verdict.resolve_only => "NOTHING FIRED".to_owned(),
+        None => verdict.label.clone(),
     }
 }
 
-fn verdict_lines(tally: Option<String>, summary: &Summary) -> [Vec<String>; 2] {
-    let label = headline(summary);
-    let text = if summary.summary.is_empty() { &summary.text } else { &summary.summary };
-    [
-        tally.into_iter().chain([format!("{label}   {text}")]).collect(),
-        summary.details.iter().map(|detail| format!("  {detail}")).collect(),
-    ]
+fn first_line(verdict: &Summary) -> String {
+    format!("{}   {}", headline(verdict), verdict.summary)
 }
 
-fn render(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> String {
-    let [first, details] = verdict_lines(tally(response, verbose), &response.verdict.summary);
-    let (facts, timeline) = (facts(response, at, verbose), timeline(response, verbose));
-    join(&[first, details, facts, timeline, earlier(response), matches(response, verbose)])
+fn render(response: &Explanation, verbose: bool) -> String {
+    let first = tally(response, verbose).into_iter().chain([first_line(&response.verdict.summary)]);
+    join(&[
+        first.collect(),
+        paths(response),
+        facts(response, verbose),
+        timeline(response),
+        earlier(response),
+        matches(response, verbose),
+    ])
+}
+
+fn paths(response: &Explanation) -> Vec<String> {
+    let lines = response.paths.iter().map(|path| {
+        let next =
+            path.next.iter().map(|it| format!(" Next, at {}: {}.", format_local(&it.at), it.text));
+        format!("  {:<14}{}{}", path.name, path.text, String::from_iter(next))
+    });
+    lines.collect()
 }
 
 fn join(sections: &[Vec<String>]) -> String {
@@ -127,7 +114,7 @@ fn join(sections: &[Vec<String>]) -> String {
     sections.collect::<Vec<String>>().join("\n")
 }
 
-fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<String> {
+fn facts(response: &Explanation, verbose: bool) -> Vec<String> {
     let Explanation { alert, verdict, routes, .. } = response;
     let state = if verdict.timed_out { "timed out" } else { &alert.state };
     let stranded = if alert.stranded { ", needs the backup" } else { "" };
@@ -139,7 +126,6 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
     let about = about.into_iter().flatten().filter(|text| !text.is_empty());
     let about = about.map(|text| truncate_for_display(text).into_owned());
     facts.extend(about.map(|text| ("about", text)));
-    facts.extend(at.map(|at| ("as of", format_local(&at.to_string()))));
 
     let rules = verdict.rules.as_deref().filter(|rules| rules.len() > 1);
     for rule in rules.unwrap_or_else(|| std::slice::from_ref(&verdict.rule)) {
@@ -168,15 +154,12 @@ fn facts(response: &Explanation, at: Option<Timestamp>, verbose: bool) -> Vec<St
         let line = format!("{}: {}", rule.kind, rule.why);
         facts.push(("no match", with_position(&line, &rule.position)));
     }
-    for next in &response.next {
-        facts.push(("next", format!("{}  {}", format_local(&next.at), next.text)));
-    }
     facts.extend(response.notes.iter().map(|note| ("note", note.clone())));
 
     facts.iter().map(|(name, value)| format!("  {name:<11}{value}")).collect()
 }
 
-/// Counts the verdicts if several alerts match, so that one does not pass for all.
+/// Counts the answers if several alerts match, so that one does not pass for all.
 fn tally(response: &Explanation, verbose: bool) -> Option<String> {
     if response.others == 0 {
         return None;
@@ -198,10 +181,8 @@ fn tally(response: &Explanation, verbose: bool) -> Option<String> {
     Some(format!("{all} alerts match: {}. One of them:", counts.join(", ")))
 }
 
-fn timeline(response: &Explanation, verbose: bool) -> Vec<String> {
-    let shows_arrival = verbose || response.verdict.summary.outcome.is_none();
-    let events = response.events.iter().filter(|event| shows_arrival || event.kind != "accepted");
-    let lines = events.rev().map(|event| {
+fn timeline(response: &Explanation) -> Vec<String> {
+    let lines = response.events.iter().rev().map(|event| {
         let line = format!("{:<31}  {}", event.text, event.detail);
         format!("  {}  {}", format_local(&event.at), with_position(&line, &event.position))
     });
@@ -215,11 +196,11 @@ fn earlier(response: &Explanation) -> Vec<String> {
         let receivers = firing.receivers.join(", ");
         let [to, first] = [&firing.to, &firing.first_page_at]
             .map(|at| format_local(at.as_deref().unwrap_or_default()));
-        let answer = firing.answer.as_ref().map(|it| it.name.to_uppercase()).unwrap_or_default();
-        let pages = match (&firing.outcome, pages) {
-            (Some(_), _) | (None, 0) => answer,
-            (None, 1) => format!("paged {receivers} at {first}"),
-            (None, count) => format!("paged {receivers} {count} times, first at {first}"),
+        let answer = firing.answer.as_ref().map(Answer::headline).unwrap_or_default();
+        let pages = match pages {
+            0 => answer,
+            1 => format!("{answer}: {receivers} at {first}"),
+            count => format!("{answer}: {receivers} {count} times, first at {first}"),
         };
         let end = if firing.timed_out { "; timed out" } else { "" };
         format!("  {} to {to}  {pages}{end}", format_local(&firing.from))
@@ -276,21 +257,38 @@ mod tests {
 
     use super::*;
 
-    fn render(response: &Value, at: Option<Timestamp>, verbose: bool) -> String {
-        super::render(&serde_json::from_value(response.clone()).unwrap(), at, verbose)
+    fn render(response: &Value, verbose: bool) -> String {
+        super::render(&serde_json::from_value(response.clone()).unwrap(), verbose)
     }
 
     #[test]
-    fn the_backup_has_the_same_name_without_an_outcome() {
-        let response = json!({ "verdict": { "label": "FALLBACK", "text": "By SMS." } });
-        assert!(render(&response, None, false).starts_with("BACKUP PAGED   By SMS.\n"));
+    fn the_answer_comes_first_and_each_path_has_a_line() {
+        let answer =
+            json!({ "outcome": "paged", "name": "Paged 6m late", "tone": "green", "reason": "" });
+        let next = json!([{ "at": "then", "text": "Notify chat" }]);
+        let response = json!({
+            "verdict": { "label": "PARTIAL", "summary": "By SMS.", "answer": answer },
+            "paths": [
+                { "kind": "forwarding", "name": "Forwarding", "text": "Accepted.", "next": [] },
+                { "kind": "local", "name": "Local routes", "text": "Waiting.", "next": next },
+            ],
+        });
+        let expected = "PAGED 6m late   By SMS.\n\n  Forwarding    Accepted.\n  \
+                        Local routes  Waiting. Next, at then: Notify chat.\n\n";
+        assert!(render(&response, false).starts_with(expected), "{}", render(&response, false));
     }
 
     #[test]
-    fn the_exit_code_follows_notified_and_known() {
-        let code = |notified, known| exit_code(&Summary { notified, known, ..Summary::default() });
-        assert_eq!([code(true, true), code(false, true), code(false, false)], [0, 1, 3]);
-        assert_eq!(exit_code(&serde_json::from_str("{}").unwrap()), 3);
+    fn the_exit_code_follows_the_verdict_unless_a_page_was_missed_or_not_due() {
+        let codes = |outcome: &str| {
+            let answer = json!({ "outcome": outcome, "name": "", "tone": "gray", "reason": "" });
+            [(true, true), (false, true), (false, false)].map(|(notified, known)| {
+                let verdict = json!({ "notified": notified, "known": known, "answer": answer });
+                serde_json::from_value::<Summary>(verdict).unwrap().exit_code()
+            })
+        };
+        assert_eq!(["waiting", "missed", "no_page_due"].map(codes), [[0, 1, 3], [1; 3], [0, 1, 1]]);
+        assert_eq!(Summary::default().exit_code(), 3);
     }
 
     #[test]
@@ -302,7 +300,7 @@ mod tests {
             "routes": [route("team=\"db\"", "chat"), route("(no matchers)", "log")],
             "verdict": { "label": "FAILED" }, "others": 3, "matches": [other],
         });
-        let output = render(&response, None, false);
+        let output = render(&response, false);
         let routes = "  route      root route → team=\"db\" → receiver chat\n  \
                       route      root route → (no matchers) → receiver log\n";
         assert!(output.contains(routes), "{output}");
@@ -330,7 +328,7 @@ mod tests {
         ] {
             let response =
                 json!({ "verdict": { "label": "MUTED" }, "others": others, "matches": [{}] });
-            let output = render(&response, None, verbose);
+            let output = render(&response, verbose);
             assert!(output.contains(expected), "{output}");
         }
     }
@@ -338,10 +336,10 @@ mod tests {
     #[test]
     fn newlines_in_untrusted_text_are_escaped() {
         let response = json!({
-            "verdict": { "label": "FAILED", "text": "team failed: 500: no\nNOTIFIED" },
+            "verdict": { "label": "FAILED", "summary": "team failed: 500: no\nNOTIFIED" },
             "alert": { "labels": { "alertname": "Disk\nFull" }, "state": "firing" },
         });
-        let output = render(&response, None, false);
+        let output = render(&response, false);
         assert!(output.starts_with("FAILED   team failed: 500: no NOTIFIED\n\n"), "{output}");
         assert!(output.contains("  alert      Disk Full{} firing\n"), "{output}");
     }

@@ -55,6 +55,15 @@ impl RelabelConfigs {
         }
     }
 
+    /// Those of an entry that sends this tenant, and has no rules of its own.
+    #[cfg(test)]
+    pub(crate) fn for_tenant(tenant: &str) -> Self {
+        let mut configs = Self { tenant: Some(tenant.to_owned()), ..Self::default() };
+        let position = Position::new(std::path::Path::new("prometheus.yml").into(), 1, 1);
+        configs.select_tenant(None, &position).unwrap();
+        configs
+    }
+
     pub(super) fn has_implicit(&self) -> bool {
         self.implicit > 0
     }

@@ -76,6 +76,7 @@ pub use report::{
 };
 pub use routing::alertmanager_entry::{EntryDefinition, EntryKey};
 pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, PlanDefinition};
+pub use routing::inhibit_rule::InhibitRule;
 pub use routing::mode::Mode;
 pub use routing::plan::Plan;
 pub use routing::root::Root;

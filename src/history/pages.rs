@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::format::upstream::integration_kind;
-use super::records::NotificationOutcome;
+use super::records::{NotificationOutcome, NotificationRecord};
 use crate::engine::Pagers;
 use crate::model::Timestamp;
 
@@ -65,6 +65,18 @@ pub(crate) fn is_pager(pagers: &Pagers, receiver: &str, integration: &str) -> bo
 }
 
 impl Page {
+    /// `None` unless the row is a delivered notification that had the alert as firing.
+    pub(crate) fn of(row: &NotificationRecord) -> Option<Self> {
+        let is_delivered =
+            row.was_delivered() || row.outcome == NotificationOutcome::UpstreamNotified;
+        (row.firing && is_delivered).then(|| Self {
+            at: row.flushed_at,
+            receiver: row.receiver.clone(),
+            integration: row.integration.clone(),
+            sender: Sender::of(row.outcome, &row.why),
+        })
+    }
+
     /// A page is looked up for one alert, so the others make no difference.
     pub(crate) fn part(&self) -> PagePart<'_> {
         let Self { at, receiver, integration, sender } = self;

@@ -236,8 +236,6 @@ pub struct NotificationRecord {
     /// The last response or error, or what muted the alert.
     pub reason: String,
     pub attempts: u32,
-    /// True if the retries went on past the requested time, so that `attempts` is a lower bound.
-    pub may_have_more_attempts: bool,
     /// The error of the last failed attempt, even if a retry succeeded.
     pub last_error: String,
     pub warnings: Vec<String>,
@@ -349,10 +347,6 @@ pub struct UpstreamRecord {
     pub integration: IntegrationId,
     /// False if the entry lists the alert as resolved.
     pub firing: bool,
-    /// How many of its firing alerts the previous entry did not list, if that is known.
-    pub new_alerts: Option<u32>,
-    /// How many alerts it lists, firing or resolved.
-    pub alerts: u32,
     /// If it lists resolved alerts, whether the receiver was sent those.
     pub sent_resolves: Option<bool>,
 }

@@ -11,9 +11,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::records::Escalation;
 use crate::config::alertmanager::{Located, RouteConfig};
-use crate::config::{
-    AlertmanagerConfig, AlertmanagerFile, Config, ConfigHash, FileKind, Position, TENANT_RULE,
-};
+use crate::config::{AlertmanagerFile, Config, FileKind, Position, RelabelConfigs, TENANT_RULE};
 use crate::engine::{Plan, PlanDefinition};
 use crate::model::{LabelSet, Matchers, Relabelled, relabel};
 
@@ -58,8 +56,8 @@ struct RuleTables {
     /// Each route with its parent's index and the time intervals that it refers to.
     routes: Vec<(usize, Rule, Vec<Located<String>>)>,
     inhibit_rules: Vec<Rule>,
-    /// The `alertmanagers` entries with their hashes.
-    alertmanagers: Vec<(ConfigHash, AlertmanagerConfig)>,
+    /// The hash and the `alert_relabel_configs` of each `alertmanagers` entry.
+    alertmanagers: Vec<([u8; 16], RelabelConfigs)>,
     /// The configuration files with their MD5 sums.
     files: Vec<(FileKind, PathBuf, String)>,
     plan: Option<Arc<Plan>>,
@@ -83,7 +81,9 @@ impl Rules {
     pub fn of(config: &Config, plan: Option<Arc<Plan>>) -> Self {
         let mut tables = RuleTables::new(config.roots());
         let alertmanagers = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
-        tables.alertmanagers = alertmanagers.map(|entry| (entry.hash(), entry.clone())).collect();
+        tables.alertmanagers = alertmanagers
+            .map(|entry| (*entry.hash().as_bytes(), entry.alert_relabel_configs.clone()))
+            .collect();
         Self(Arc::new(RuleTables {
             files: config.files.clone(),
             plan,
@@ -99,6 +99,17 @@ impl Rules {
         forwards: bool,
     ) -> Self {
         Self(Arc::new(RuleTables { plan, forwards, ..RuleTables::new(file) }))
+    }
+
+    /// For a forwarder with these entries, each a hash with its tenant.
+    #[cfg(test)]
+    pub(crate) fn for_tenants<'a>(
+        plan: Option<Arc<Plan>>,
+        entries: impl Iterator<Item = ([u8; 16], &'a str)>,
+    ) -> Self {
+        let entries = entries.map(|(hash, tenant)| (hash, RelabelConfigs::for_tenant(tenant)));
+        let alertmanagers = entries.collect();
+        Self(Arc::new(RuleTables { plan, forwards: true, alertmanagers, ..RuleTables::default() }))
     }
 
     /// Returns these rules if they belong to `plan`. Otherwise returns the rules of `plan` without
@@ -251,8 +262,7 @@ impl Rules {
     /// Returns the relabelling rule that drops an alert for the Alertmanager set with this hash.
     #[must_use]
     pub fn relabelling(&self, set: [u8; 16], labels: &LabelSet) -> Option<Rule> {
-        let (_, entry) = self.0.alertmanagers.iter().find(|(hash, _)| *hash.as_bytes() == set)?;
-        let configs = &entry.alert_relabel_configs;
+        let (_, configs) = self.0.alertmanagers.iter().find(|(hash, _)| *hash == set)?;
         let Relabelled::Dropped { rule } = relabel(configs.rules(), labels) else { return None };
         Some(Rule::new(configs.alert_rule_name(rule), configs.positions().get(rule)?))
     }

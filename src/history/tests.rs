@@ -228,7 +228,7 @@ fn records_notifications_and_suppressions() {
 
     let alert_history = history.alert_history(&alert("Disk", NOW).labels, None).unwrap();
     assert_eq!(alert_history.alert.unwrap().labels, alert("Disk", NOW).labels);
-    assert_eq!(alert_history.firings[0].resolved_at, Some(later(100)));
+    assert_eq!(alert_history.firings[0].times.resolved_at, Some(later(100)));
     let events: Vec<&str> =
         alert_history.notifications.iter().map(|event| event.outcome.as_str()).collect();
     assert_eq!(events, ["notified"]);
@@ -241,12 +241,12 @@ fn records_notifications_and_suppressions() {
     let alert_history = history.alert_history(&alert("Disk", NOW).labels, Some(later(10))).unwrap();
     assert_eq!(
         (
-            alert_history.firings[0].resolved_at,
+            alert_history.firings[0].times.resolved_at,
             alert_history.notifications.len(),
             alert_history.forwards.len()
         ),
-        (None, 0, 1),
-        "as of then"
+        (Some(later(100)), 1, 1),
+        "a time selects the firing, and hides nothing that followed"
     );
     assert!(history.alert_history(&alert("Other", NOW).labels, None).unwrap().alert.is_none());
 }
@@ -263,7 +263,7 @@ fn an_alert_that_is_first_recorded_with_its_resolve_keeps_how_it_ended() {
     }
     outcomes(&history, &Search::default(), 2);
     let timed_out = ["Expired", "Pushed"].map(|name| {
-        history.alert_history(&alert(name, NOW).labels, None).unwrap().firings[0].timed_out
+        history.alert_history(&alert(name, NOW).labels, None).unwrap().firings[0].times.timed_out
     });
     assert_eq!(timed_out, [true, false]);
 }
@@ -499,19 +499,11 @@ fn a_peer_notification_is_recorded_once_if_the_alert_fires_again() {
 }
 
 #[test]
-fn a_notification_is_pending_only_once_it_is_sent() {
+fn a_downtime_is_a_gap() {
     let directory = tempfile::tempdir().unwrap();
     let history = start(directory.path());
-    // The group is flushed at 30s, but the request is queued until 45s.
     let away = event(20, Report::Downtime(later(10)));
     history.record([fired("Disk"), away, notified(1, 45, "Disk", RequestStatus::Accepted)]);
     outcomes(&history, &Search::default(), 1);
-    let events =
-        |at| history.alert_history(&alert("Disk", NOW).labels, Some(at)).unwrap().notifications;
-    assert!(events(later(40)).is_empty());
-    assert_eq!(
-        events(later(45) - Duration::from_millis(3))[0].outcome,
-        NotificationOutcome::Pending
-    );
     assert!(history.gaps().unwrap().contains(&Gap::Downtime(later(10), later(20))));
 }

@@ -18,7 +18,7 @@ const ended = (alertname, labels = {}) => ({ labels: { alertname, ...labels }, e
 const pause = milliseconds => new Promise(done => setTimeout(done, milliseconds));
 const explained = async (tocsin, name) => (await get(tocsin, `v1/explain?filter=alertname=${name}`)).verdict;
 
-/** Its receiver gets nothing but `team=quick` within a test. */
+/** Within a test, its receiver gets only `team=quick`, and the pager also `team=paged`. */
 function routes(address, receiver) {
   return JSON.stringify({
     route: {
@@ -27,6 +27,7 @@ function routes(address, receiver) {
       group_wait: '2m',
       routes: [
         { matchers: ['team=quick'], group_wait: '0s', group_interval: '1s' },
+        ...(receiver === 'pager' ? [{ matchers: ['team=paged'], group_wait: '0s', group_interval: '1s' }] : []),
         { matchers: ['team=night'], mute_time_intervals: ['always'] },
       ],
     },
@@ -74,7 +75,8 @@ const tests = {
 
     const answer = setup === 'both roots' ? 'No page due' : 'Forwarded';
     const verdict = await openRow(site, 'Short', answer);
-    assert.doesNotMatch(verdict, /not accepted/);
+    assert.match(verdict, /Forwarding: \S+ accepted the alert/);
+    assert.doesNotMatch(verdict, /not accepted|before an Alertmanager|No Alertmanager/);
     assert.equal(/group_wait/.test(verdict), setup !== 'a forwarder', verdict);
     await page.locator('.panel .firings').getByText(answer).waitFor();
 
@@ -84,6 +86,48 @@ const tests = {
     if (setup !== 'both roots') return;
     await open('report');
     await page.getByRole('region', { name: 'Should have paged' }).getByText('It ended within group_wait').waitFor();
+  },
+
+  "a page's row opens the firing's final answer": async site => {
+    const { tocsin, setup } = site;
+    if (setup !== 'both roots') return;
+    await tocsin.push([failed('Woke', { team: 'paged' })]);
+    await eventually(async () => (await explained(tocsin, 'Woke')).answer?.outcome === 'paged');
+    for (const local of [/Local routes: local is waiting/, /Local routes: The alert ended within group_wait/]) {
+      const verdict = await openRow(site, 'Woke', 'Alertmanager notified');
+      assert.match(verdict, /^Paged\s.*Forwarding: \S+ accepted the alert.*Pagers: Alertmanager notified pager/s);
+      assert.match(verdict, local);
+      await tocsin.push([ended('Woke', { team: 'paged' })]);
+    }
+  },
+
+  "a silenced alert's row and its panel have one answer": async site => {
+    const { tocsin, alertmanager, setup } = site;
+    if (setup !== 'a forwarder') return;
+    await alertmanager.silence(silence('Hushed', 1));
+    await tocsin.push([failed('Hushed')]);
+    await eventually(async () => (await explained(tocsin, 'Hushed')).label === 'SILENCED');
+    assert.match(await openRow(site, 'Hushed', 'Forwarded'), /^Forwarded\s.*silenced there by bob/s);
+  },
+
+  'a page that follows a silence and an outage is not late': async site => {
+    const { tocsin, alertmanager, setup } = site;
+    if (setup !== 'both roots') return;
+    const outcome = async () => (await explained(tocsin, 'Unmuted')).answer?.outcome;
+    await alertmanager.silence(silence('Unmuted', 1));
+    await tocsin.push([failed('Unmuted', { team: 'paged' })]);
+    await eventually(async () => (await outcome()) === 'no_page_due');
+    // A page is late only after a minute.
+    await pause(60_000);
+    await alertmanager.stop();
+    await pause(2000);
+    await alertmanager.start();
+
+    const [{ id }] = await get(alertmanager, 'v2/silences?filter=alertname=Unmuted');
+    await fetch(`${alertmanager.url}api/v2/silence/${id}`, { method: 'DELETE' });
+    await eventually(async () => (await outcome()) === 'paged');
+    assert.doesNotMatch(await openRow(site, 'Unmuted', 'Alertmanager notified'), /^Paged \S+ late/);
+    await tocsin.push([ended('Unmuted', { team: 'paged' })]);
   },
 
   'Routes says when a match is muted, and what it cannot read': async ({ page, open, tocsin, setup }) => {
@@ -117,7 +161,7 @@ const tests = {
     await open(`alerts?alert=${(await get(tocsin, 'v2/alerts?filter=alertname=Dump'))[0].fingerprint}`);
     assert.equal(await page.locator('.panel .description').innerText(), texts.description);
 
-    assert.match(await openRow(site, 'Noise', 'Dropped'), /^DROPPED/);
+    assert.match(await openRow(site, 'Noise', /Dropped\s*tocsin dropped it on arrival, because of \S+ alert_relabel_configs/), /^Dropped/);
   },
 
   'an alert that ends in an outage waits, and then says what became of it': async site => {
@@ -134,7 +178,7 @@ const tests = {
 
     await tocsin.stop();
     await tocsin.start();
-    assert.match(await openRow(site, 'Late', 'Waiting'), setup === 'a forwarder' ? /^WAITING/ : /^NOTIFIED/);
+    assert.match(await openRow(site, 'Late', 'Waiting'), setup === 'a forwarder' ? /^Waiting/ : /^Notified/);
     await page.setViewportSize(SIZES.phone);
     await open('delivery?part=tocsin');
     const pending = page.getByRole('list', { name: 'Pending' }).locator('li', { hasText: LONG });
@@ -147,7 +191,7 @@ const tests = {
     await eventually(async () => (await get(tocsin, 'v1/report')).forwardedLate.some(it => it.alertname === 'Late'));
     await open('report');
     await page.getByRole('region', { name: 'Forwarded late' }).getByText('Late', { exact: true }).waitFor();
-    if (setup === 'a forwarder') assert.match(await openRow(site, 'Late', /Forwarded \d+s late/), /^FORWARDED.*\d+s late/s);
+    if (setup === 'a forwarder') assert.match(await openRow(site, 'Late', /Forwarded \d+s late/), /^Forwarded \d+s late/);
   },
 
   'a resolve that is held says so': async ({ page, open, tocsin, alertmanager }) => {

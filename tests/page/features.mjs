@@ -442,12 +442,12 @@ const tests = {
     await tocsin.push([{ ...down, startsAt: new Date() }]);
 
     await notified.click();
-    await page.locator('.verdict.good').getByText('oncall was notified').waitFor();
-    await page.locator('.panel').getByText(/As of \d\d/).waitFor();
+    await page.locator('.verdict[data-tone=green]').getByText('oncall was notified').waitFor();
+    await page.locator('.panel').getByText('The alert has fired again since').waitFor();
     assert.equal(await button(page, 'Acknowledge').count(), 0);
     await picture('history-as-of');
-    await page.getByRole('link', { name: 'Show the current state' }).click();
-    await page.locator('.verdict').getByText('silenced by ana').waitFor();
+    await page.getByRole('link', { name: 'Show the latest firing' }).click();
+    await page.locator('.verdict').getByText('silenced by ana').first().waitFor();
     const earlier = page.locator('.firings li', { hasText: '1 page: oncall' });
     await earlier.waitFor();
     await picture('earlier-firings');
@@ -457,7 +457,7 @@ const tests = {
     await focusIsOn(notified);
 
     await page.locator('.log .failed a').first().click();
-    await page.locator('.verdict').getByText('400').waitFor();
+    await page.locator('.verdict').getByText('400').first().waitFor();
     await page.keyboard.press('Escape');
     await page.waitForURL(/#\/history$/);
   },
@@ -502,13 +502,13 @@ const tests = {
     await page.getByText('No notifications yet').waitFor();
   },
 
-  'partial delivery is amber, failure first': async ({ page, start, picture }) => {
+  'partial delivery is amber, with the failure on the first line': async ({ page, start, picture }) => {
     const tocsin = await start();
     await tocsin.push([alert('CheckoutErrors', { team: 'payments' })]);
     await page.goto(tocsin.url);
     await page.getByRole('link', { name: 'CheckoutErrors', exact: true }).click();
-    const verdict = page.locator('.verdict:not(.good, .failed)', { hasText: 'PARTIAL' });
-    assert.match(await verdict.innerText(), /webhook\[1\].*400.*webhook\[0\]/s);
+    const verdict = page.locator('.verdict[data-tone=amber] p', { hasText: 'Notified' });
+    assert.match(await verdict.innerText(), /webhook\[1\].*400/s);
     await picture('partial');
   },
 

@@ -110,8 +110,8 @@ const tests = {
     const events = page.locator('.timeline li:has(time.time)');
     await events.getByText('Silence by bob ended').waitFor();
     const times = await events.locator('time.time').evaluateAll(all => all.map(one => one.dateTime));
-    assert.deepEqual(times, times.toSorted().reverse());
-    assert.deepEqual(await events.getByText('Silence by bob').allInnerTexts(), ['Silence by bob ended', 'Silence by bob started']);
+    assert.deepEqual(times, times.toSorted());
+    assert.deepEqual(await events.getByText('Silence by bob').allInnerTexts(), ['Silence by bob started', 'Silence by bob ended']);
   },
 
   "a row's silence leaves out a label that the entry drops": async context => {

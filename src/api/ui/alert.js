@@ -1,4 +1,4 @@
-// One alert, beside the list: was anybody notified, and why (not)? First the answer, then what happened, newest first.
+// One alert, beside the list: was anybody notified, and why (not)? First the answer and each path, then what happened, oldest first.
 
 import { html } from './html.js';
 import { acknowledgementList, acknowledgementsUrl, alertQuery, escalationNotice } from './acknowledgements.js';
@@ -7,14 +7,13 @@ import { linkTo } from './address.js';
 import { icon } from './icons.js';
 import { linkify } from './links.js';
 import { filterFor } from './matchers.js';
-import { distance, labelList, nameList, plural, safeLink, waitingFor } from './parts.js';
+import { labelList, nameList, plural, safeLink, waitingFor } from './parts.js';
 import { canAcknowledge, canSilence, forwardsOnly } from './settings.js';
 import { clock, duration, now, toMs, zone } from './time.js';
 import { routeList, verdictBox } from './verdict.js';
 
 const EVENTS_SHOWN = 30;
 const FIRINGS_SHOWN = 5;
-const NOTHING_FIRED = { kind: 'notified', label: 'NOTHING FIRED' };
 /** What is shown in a place of its own. */
 const KNOWN = ['summary', 'description', 'message'];
 
@@ -23,7 +22,7 @@ export function panelRequests(params) {
   if (!alert) return {};
   return {
     alert: `api/v1/explain/${encodeURIComponent(alert)}?${new URLSearchParams({ tz: zone.name, ...(at && { at }) })}`,
-    ...(!forwardsOnly && !at && { acknowledgements: acknowledgementsUrl({ fingerprint: alert }) }),
+    ...(!forwardsOnly && { acknowledgements: acknowledgementsUrl({ fingerprint: alert }) }),
   };
 }
 
@@ -35,8 +34,8 @@ export function alertPanel(feed, { view, params }) {
   const answer = feed.get('alert');
   const absence = !answer.isWaiting && answer.error && answer.body?.verdict;
   const closed = panelClosed({ view, params });
-  const time = toMs(params.get('time')) || undefined;
-  const present = html`<a href=${linkTo(view, params, { time: null })}>Show the current state</a>`;
+  const isEarlier = !answer.isWaiting && answer.data?.nextFiringAt;
+  const present = html`<a href=${linkTo(view, params, { time: null })}>Show the latest firing</a>`;
   return html`
     <aside id="panel" class="panel" aria-label="Alert" tabindex="-1">
       <div class="panel-buttons">
@@ -45,19 +44,19 @@ export function alertPanel(feed, { view, params }) {
         </button>
         <a class="button quiet" aria-label="Close" title="Close (Esc)" href=${closed}>${icon('close')}</a>
       </div>
-      ${time && html`<p class="as-of">As of <b>${clock(time)}</b>. ${present}</p>`}
-      ${answer.data && !answer.isWaiting ? content(answer.data, feed, time, { view, params }) : absence ? verdictBox(absence, time) : waitingFor(answer)}
+      ${isEarlier && html`<p class="as-of">The alert has fired again since. ${present}</p>`}
+      ${answer.data && !answer.isWaiting ? content(answer.data, feed, { view, params }) : absence ? verdictBox(absence) : waitingFor(answer)}
     </aside>
   `;
 }
 
-function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes = [], firings, notes = [] }, feed, time, address) {
+function content({ alert, verdict, paths, events, routes = [], alertmanagerRoutes = [], firings, nextFiringAt, notes = [] }, feed, address) {
   const { labels, annotations, generatorURL } = alert;
   const filter = encodeURIComponent(filterFor(labels));
-  const { acknowledgements = [], escalation, alerts: [listed] = [] } = feed.get('acknowledgements').data ?? {};
+  const { acknowledgements = [], escalation, alerts: [listed] = [] } = (!nextFiringAt && feed.get('acknowledgements').data) || {};
   // An alert that only tocsin has silenced still pages through Alertmanager.
   const isUnmuted = alert.state === 'firing' || (listed?.fingerprint === alert.fingerprint && ['firing', 'acknowledged'].includes(listed.state));
-  const suggestsAcknowledging = verdict.pageOutcome === 'backup_paged' && !time && !acknowledgements.length;
+  const suggestsAcknowledging = verdict.pageOutcome === 'backup_paged' && !acknowledgements.length;
   const silenceLink = html`<a class="button ${suggestsAcknowledging ? '' : 'main'}" href="#/silences/new?filter=${filter}&expected=1">Silence…</a>`;
   const acknowledgeButton = acknowledgements.length
     ? html`<button @click=${() => unacknowledge([alertQuery(alert.fingerprint)], feed)}>Unacknowledge</button>`
@@ -66,26 +65,26 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
   const links = others.filter(([, value]) => /^https?:\/\/\S+$/.test(value));
   const texts = others.filter(entry => !links.includes(entry));
   const [summary, description] = KNOWN.map(name => annotations[name]).filter(Boolean);
-  const shownEvents = events.filter(({ kind }) => kind !== 'accepted' || !verdict.pageOutcome);
   const usedRoutes = routes.filter(({ fallback }) => !fallback || alert.stranded || verdict.fallback);
-  const timeline = [...next.map(item => nextItem(item, time)), ...shownEvents.map(item => eventItem(item, time))];
+  const timeline = events.map(item => eventItem(item, firings[0].to && item.at)).reverse();
   const earlier = firings.slice(1).map(item => firingItem(item, address));
   return html`
     <h2>${icon(labels.severity, labels.severity)}<span>${labels.alertname ?? 'Unnamed alert'}</span></h2>
     <p class="summary" dir="auto">${linkify(summary ?? '')}</p>
-    ${verdictBox(verdict.resolveOnly ? { ...verdict, ...NOTHING_FIRED } : verdict, time)}
+    ${verdictBox(verdict, paths)}
     ${acknowledgementList(acknowledgements)}
     ${escalation && escalationNotice(escalation)}
     <div class="buttons">
-      ${canSilence && (isUnmuted || verdict.label === 'WAITING') && html`${silenceLink}${canAcknowledge && !time && acknowledgeButton}`}
+      ${canSilence && (isUnmuted || verdict.label === 'WAITING') && html`${silenceLink}${canAcknowledge && acknowledgeButton}`}
       ${links.map(([name, value]) => safeLink(value, linkName(name)))}${safeLink(generatorURL, 'Graph')}
     </div>
     ${description && html`<p class="description" dir="auto">${linkify(description)}</p>`}
 
-    <h3>Timeline${firings[0] && !verdict.resolveOnly && verdict.label !== 'WAITING' && html`<small> · ${firingLength(firings[0], time)}</small>`}</h3>
+    <h3>Timeline${!verdict.resolveOnly && html`<small> · ${firingLength(firings[0])}</small>`}</h3>
     ${notes.map(note => html`<p class="faint">${note}</p>`)}
-    ${foldedList('timeline', timeline, EVENTS_SHOWN)}
-    ${earlier.length > 0 && html`<h3>Earlier firings</h3>${foldedList('firings', earlier, FIRINGS_SHOWN)}`}
+    ${olderItems('timeline', timeline.slice(0, -EVENTS_SHOWN))}
+    <ol class="timeline">${timeline.slice(-EVENTS_SHOWN)}</ol>
+    ${earlier.length > 0 && html`<h3>Earlier firings</h3><ol class="firings">${earlier.slice(0, FIRINGS_SHOWN)}</ol>${olderItems('firings', earlier.slice(FIRINGS_SHOWN))}`}
     ${routeList(usedRoutes, filter, alertmanagerRoutes)}
 
     <h3>Labels</h3>
@@ -94,16 +93,9 @@ function content({ alert, verdict, events, next, routes = [], alertmanagerRoutes
   `;
 }
 
-function nextItem({ at, text }, time) {
-  const when = time ? clock(at) : html`in ${distance(at)}`;
-  return html`
-    <li class="faint">${icon('pending')}<span>${text}</span><span class="time">${when}</span></li>
-  `;
-}
-
 /** `file` and `line` say which part of the configuration decided. */
 function eventItem({ at, kind, text, detail, silence, alert, file, line }, time) {
-  const then = time && { time: new Date(time).toISOString() };
+  const then = time && { time };
   const link = silence ? `#/silences?id=${silence}` : alert && linkTo('alerts', { alert, ...then });
   return html`
     <li title=${line ? `${file}:${line}` : null}>
@@ -114,8 +106,8 @@ function eventItem({ at, kind, text, detail, silence, alert, file, line }, time)
   `;
 }
 
-function firingLength({ from, to }, time = now()) {
-  const length = (to ? toMs(to) : time) - toMs(from);
+function firingLength({ from, to }) {
+  const length = (to ? toMs(to) : now()) - toMs(from);
   return to ? `fired for ${duration(length)}` : length < 0 ? `starts in ${duration(-length)}` : `firing for ${duration(length)}`;
 }
 
@@ -123,18 +115,14 @@ function firingItem(firing, { view, params }) {
   const { from, to, pages, receivers = [], answer } = firing;
   return html`
     <li>
-      <span><a href=${linkTo(view, params, { time: to ?? from })}>${clock(from)}</a>${to && `, ${firingLength(firing)}`}</span>
+      <span><a href=${linkTo(view, params, { time: from })}>${clock(from)}</a>${to && `, ${firingLength(firing)}`}</span>
       <span title=${answer.reason}>${answer.name}${pages > 0 && `, ${plural(pages, 'page')}: ${nameList(receivers, 2)}`}</span>
     </li>
   `;
 }
 
-function foldedList(kind, items, shown) {
-  const older = items.slice(shown);
-  return html`
-    <ol class=${kind}>${items.slice(0, shown)}</ol>
-    ${older.length > 0 && html`<details><summary>${older.length} older</summary><ol class=${kind}>${older}</ol></details>`}
-  `;
+function olderItems(kind, items) {
+  return items.length > 0 && html`<details><summary>${items.length} older</summary><ol class=${kind}>${items}</ol></details>`;
 }
 
 /** `runbook_url` → `Runbook`. */

@@ -1,9 +1,9 @@
-// Outcomes, verdicts and routes. The server decides and words them, so they read as in `tocsin explain`.
+// Answers, paths and routes. The server decides and words them, so they read as in `tocsin explain`.
 
 import { html } from './html.js';
 import { icon } from './icons.js';
 import { distance, notificationList, plural, withCode } from './parts.js';
-import { clock } from './time.js';
+import { now, toMs } from './time.js';
 
 const MAX_ROUTES = 5;
 
@@ -53,56 +53,63 @@ export function outcomeIcon({ pageOutcome, pageTone, pageReason }) {
 
 /**
  * @typedef {object} Verdict
+ * @property {{ outcome: string, name: string, tone: string }} [answer] Absent if the alert has not fired.
  * @property {string} kind
- * @property {string} label The headline, such as `PARTIAL`.
+ * @property {string} label The headline without an answer, such as `DROPPED`.
+ * @property {boolean} [resolveOnly]
  * @property {string} summary
  * @property {string[]} details
- * @property {boolean} [fallback] Whether the fallback sent the first page.
  * @property {string} [until]
  * @property {string} [silence] Its ID.
  */
 
-/**
- * The icon of each kind that has none of its own name.
- * @type {Record<string, string>}
- */
-const ICONS = {
-  partial: 'warning',
-  truncated: 'warning',
-  nobody: 'warning',
-  differs: 'warning',
-  forwarded: 'sent',
-  overdue: 'failed',
-  misrouted: 'failed',
-};
-/**
- * The labels that the JSON keeps under an older name.
- * @type {Record<string, string>}
- */
-const LABELS = { FALLBACK: 'BACKUP PAGED' };
-/**
- * Every other kind is amber.
- * @type {Record<string, string>}
- */
-const TONES = { notified: 'good', failed: 'failed', overdue: 'failed', misrouted: 'failed' };
+/** @typedef {{ name: string, text: string, next: { at: string, text: string }[] }} Path */
 
 /**
- * @param {Verdict & Partial<Outcome>} verdict
- * @param {number} [time] The time that it is about, if that is not now.
+ * The icon of each answer that is no page outcome.
+ * @type {Record<string, string>}
  */
-export function verdictBox({ kind, label, summary, details, fallback, until, silence, pageOutcome, pageTone }, time) {
-  const { name, picture } = pageOutcome ? PAGE_OUTCOMES[pageOutcome] : { name: LABELS[label] ?? label, picture: ICONS[kind] ?? kind };
+const ICONS = { notified: 'notified', forwarded: 'sent', not_forwarded: 'failed', not_notified: 'failed' };
+
+/**
+ * @param {Verdict} verdict
+ * @returns {{ name: string, tone: string, picture: string }}
+ */
+function headline({ answer, kind, label, resolveOnly }) {
+  if (resolveOnly) return { name: 'Nothing fired', tone: 'green', picture: 'notified' };
+  if (!answer) return { name: label[0] + label.slice(1).toLowerCase(), tone: 'amber', picture: kind };
+  return { ...answer, picture: ICONS[answer.outcome] ?? PAGE_OUTCOMES[answer.outcome].picture };
+}
+
+/**
+ * The firing's answer and its reason, and then one line for each path.
+ * @param {Verdict} verdict
+ * @param {Path[]} [paths]
+ */
+export function verdictBox(verdict, paths = []) {
+  const { answer, summary, details, until, silence } = verdict;
+  const { name, tone, picture } = headline(verdict);
+  const left = until && toMs(until) > now() && html`<small>${distance(until)} left</small>`;
   return html`
-    <div class="verdict ${pageOutcome ?? (fallback ? '' : TONES[kind])}" data-tone=${pageTone} aria-live="polite">
+    <div class="verdict ${answer?.outcome}" data-tone=${tone} aria-live="polite">
       ${icon(picture)}
-      <p>
-        <b>${name} ${until && html`<small>${time ? `until ${clock(until)}` : html`${distance(until)} left`}</small>`}</b>
-        ${withCode(summary)}
-        ${details.map(detail => html`<span class="detail">${withCode(detail)}</span>`)}
-        ${silence && html`<a href="#/silences?id=${silence}">View silence</a>`}
-      </p>
+      <div>
+        <p>
+          <b>${name} ${left}</b>
+          ${withCode(summary)}
+          ${!answer && details.map(detail => html`<span class="detail">${withCode(detail)}</span>`)}
+          ${silence && html`<a href="#/silences?id=${silence}">View silence</a>`}
+        </p>
+        ${paths.length > 0 && html`<ul>${paths.map(pathLine)}</ul>`}
+      </div>
     </div>
   `;
+}
+
+/** @param {Path} path */
+function pathLine({ name, text, next }) {
+  const steps = next.map(step => html`<small>Next: ${step.text} in ${distance(step.at)}</small>`);
+  return html`<li class="detail"><strong>${name}:</strong> ${withCode(text)}${steps}</li>`;
 }
 
 /** @typedef {{ path: string[], receiver: string, fallback?: boolean, file?: string, line?: number }} Route */

@@ -2,6 +2,7 @@
 //! Alertmanagers.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::StatusCode;
@@ -49,7 +50,7 @@ pub(crate) async fn get(
     let result = run_with_permit(permit, move || {
         let since = time(&query, "since")?.unwrap_or(sources.now - DEFAULT_PERIOD);
         let zone = Zone::named(query.last("tz"));
-        report(&sources, &history, unreceived, since, margin, &zone)
+        report(&Arc::new(sources), &history, unreceived, since, margin, &zone)
             .map_err(|error| history_error(&error))
     });
     match result.await {
@@ -69,7 +70,6 @@ async fn sources(daemon: &Handle) -> Option<Sources> {
         alertmanager_plans: Vec::new(),
         confirmations: None,
         paging: None,
-        logs_read_at: None,
         has_failed_reload: daemon.has_failed_reload(),
         drops: Vec::new(),
         last_push_at: None,

@@ -33,15 +33,14 @@ pub(crate) async fn get(
     let forwarding_errors = daemon.last_push_errors().await;
     let overdue = daemon.jobs().await.into_iter().filter(|job| job.is_job && job.is_overdue);
     let Some(live) = daemon.live().await else { return *shutting_down() };
-    let sources = Sources {
+    let sources = Arc::new(Sources {
         now: clock::now().max(live.at),
-        live: Arc::clone(&live),
+        live,
         history: daemon.history().cloned(),
         rules: daemon.rules(),
         alertmanager_plans: daemon.alertmanager_plans(),
         confirmations: daemon.confirmation().map(|it| it.states.clone()),
         paging: daemon.paging(),
-        logs_read_at: daemon.confirmation().and_then(|it| it.read_at),
         has_failed_reload: daemon.has_failed_reload(),
         drops,
         last_push_at: daemon.last_push_at(),
@@ -52,7 +51,7 @@ pub(crate) async fn get(
         overdue_jobs: Vec::from_iter(overdue.map(|job| (job.name, job.matchers))),
         has_peers: has_peers(daemon),
         has_failed_peers: daemon.has_failed_peers(),
-    };
+    });
 
     let fingerprint =
         uri.path().rsplit_once("/explain/").map(|(_, fingerprint)| fingerprint.to_owned());
@@ -80,7 +79,7 @@ pub(crate) async fn get(
         daemon.alertmanager_silences(&acceptors)
     );
     run_blocking(|| evidence.add_upstream_silences(silences));
-    evidence.add_upstream_statuses(statuses, &live);
+    evidence.statuses = statuses;
     json_with_etag(headers, json!(render(&evidence, &zone)).to_string())
 }
 
@@ -109,7 +108,7 @@ async fn failure(
     response::json(StatusCode::NOT_FOUND, format!("{body}\n"))
 }
 
-/// Parses the `at` parameter. `None` means now.
+/// Parses the `at` parameter. `None` selects the latest firing.
 fn parse_at(query: &Query) -> Result<Option<Timestamp>, Box<Response>> {
     let at = time(query, "at")?;
     if at.is_some_and(|at| at > clock::now() + MAX_CLOCK_SKEW) {

@@ -9,11 +9,12 @@ use super::alert_table::{AlertState, AlertTable, Entry, who_notifies};
 use crate::engine::{
     ForwardStatus, LiveAlert, LiveGroup, LiveMember, MuteReason, NotifyStatus, Root, Withheld,
 };
+use crate::history::receiver_of;
 use crate::model::{
     Confirmation, ConfirmationState, ConfirmationSubject, FiringFacts, Progress, Timestamp,
     UpstreamMute,
 };
-use crate::views::explain::{host, receiver_of};
+use crate::views::explain::host;
 
 /// The state of one summary line. Lines are sorted in variant order, so problems come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]

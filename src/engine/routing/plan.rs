@@ -220,12 +220,6 @@ impl Plan {
         })
     }
 
-    /// Returns true if the alert matches `--delivery.fallback-on`.
-    #[must_use]
-    pub fn is_backup_trigger(&self, labels: &LabelSet) -> bool {
-        self.backup.as_ref().is_some_and(|policy| policy.is_trigger(labels))
-    }
-
     pub(crate) fn has_integration(&self, integration: &IntegrationId) -> bool {
         self.receiver(&integration.receiver)
             .is_some_and(|receiver| receiver.bit_of(integration).is_some())

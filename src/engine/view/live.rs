@@ -250,13 +250,6 @@ impl StatusView {
         Some(uncovered.filter(|it| PagesMissed::of(&it.alert.labels).is_none()).count())
     }
 
-    /// A firing alert that matches `--delivery.fallback-on`.
-    #[must_use]
-    pub fn backup_trigger(&self) -> Option<&Alert> {
-        let policy = self.delivery.as_ref()?.plan().backup.as_ref()?;
-        self.alerts.iter().map(|live| &*live.alert).find(|alert| policy.is_trigger(&alert.labels))
-    }
-
     /// The alerts that an integration was notified of, or that an Alertmanager has accepted.
     #[must_use]
     pub fn known(&self) -> HashSet<AlertId> {

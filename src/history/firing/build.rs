@@ -14,6 +14,8 @@ impl FiringEvidence<'_> {
     pub(crate) fn record(&self) -> FiringRecord {
         let (local, backup) = own_path::local_and_backup(self);
         FiringRecord {
+            is_firing: self.end().is_none(),
+            is_complete: self.missing.is_none(),
             forwarding: self.forwarding(),
             silence: self.silence.cloned(),
             pagers: self.at_pagers(),

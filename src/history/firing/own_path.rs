@@ -148,7 +148,7 @@ impl OwnPath<'_> {
             TargetState::Failed(_) => has_ended,
             // Each peer keeps its own escalation clocks.
             TargetState::NotEscalated { .. } => true,
-            TargetState::Ended(_) | TargetState::EndedInGroupWait(_) => true,
+            TargetState::Ended(_) | TargetState::EndedEarly(_) => true,
             TargetState::Withheld(_) => true,
             _ => false,
         };
@@ -392,7 +392,10 @@ impl OwnPath<'_> {
             (None, Some(last)) => TargetState::Waiting(wait(last.reason, last.until)),
             (None, None) => TargetState::Waiting(wait(DecisionReason::GroupWait, None)),
             (Some(end), _) if end.since(evidence.times.began()) < route.group_wait => {
-                TargetState::EndedInGroupWait(route.group_wait)
+                TargetState::EndedEarly(wait(
+                    last.map_or(DecisionReason::GroupWait, |it| it.reason),
+                    None,
+                ))
             }
             (Some(_), last) => TargetState::Ended(last.map(|last| wait(last.reason, last.until))),
         }

@@ -62,7 +62,8 @@ pub(crate) enum TargetState {
     /// The alert ended first, during this wait if that is recorded.
     Ended(Option<Box<Wait>>),
     Muted(Box<Mute>),
-    EndedInGroupWait(Duration),
+    /// It was shorter than `group_wait`, and ended during this wait.
+    EndedEarly(Box<Wait>),
     /// The backup has left the alert to the Alertmanagers.
     Standby,
     NoIntegrations,
@@ -131,7 +132,7 @@ impl TargetState {
             Self::NotEscalated { is_pending: true, .. } => (6, Duration::ZERO),
             Self::Ended(_) => (7, Duration::ZERO),
             Self::Muted(_) => (8, Duration::ZERO),
-            Self::EndedInGroupWait(_) => (9, Duration::ZERO),
+            Self::EndedEarly(_) => (9, Duration::ZERO),
             Self::Standby => (10, Duration::ZERO),
             Self::NoIntegrations | Self::NotEscalated { .. } | Self::NotRouted(_) => {
                 (11, Duration::ZERO)
@@ -169,6 +170,12 @@ impl AtReceivers {
         })
     }
 
+    /// The sentence about the first integration that has missed the alert or its resolve.
+    pub(crate) fn shortfall(&self) -> Option<String> {
+        let (target, failure) = self.failures().find(|(_, it)| it.impact != Impact::Repeat)?;
+        Some(failure.words(&self.name(target)))
+    }
+
     /// The state that decides.
     pub(crate) fn state(&self) -> Option<&TargetState> {
         self.targets.first().map(|target| &target.state)
@@ -188,6 +195,7 @@ impl AtReceivers {
     pub(super) fn outcome(&self) -> (Outcome, Tone) {
         use TargetState::{Ended, Failed, NotEscalated, Notified, Sending, Waiting, Withheld};
         match self.state() {
+            Some(Notified(_)) if self.shortfall().is_some() => (Outcome::Notified, Tone::Amber),
             Some(Notified(_)) => (Outcome::Notified, Tone::Green),
             _ if !self.is_complete || self.may_have_arrived() => (Outcome::Unknown, Tone::Amber),
             Some(Failed(_)) => (Outcome::NotNotified, Tone::Red),
@@ -254,24 +262,25 @@ impl AtReceivers {
             ),
             TargetState::Failed(failure) => failure.words(&to),
             TargetState::Sending => format!("{to} {is} being notified."),
-            TargetState::Waiting(wait) | TargetState::Ended(Some(wait))
+            TargetState::Waiting(wait)
+            | TargetState::Ended(Some(wait))
+            | TargetState::EndedEarly(wait)
                 if wait.reason == DecisionReason::AlreadyNotified =>
             {
                 format!("{to} {is} not notified again: an earlier incident {alert_is} still open.")
             }
             TargetState::Waiting(wait) => format!("{to} {is} waiting for {}.", wait.words),
             TargetState::NotEscalated { why, .. } => why.clone(),
-            TargetState::Ended(Some(wait)) => {
+            TargetState::EndedEarly(wait) if wait.reason == DecisionReason::GroupWait => {
+                format!("The alert ended within {}, so {to} {was} not notified.", wait.words)
+            }
+            TargetState::Ended(Some(wait)) | TargetState::EndedEarly(wait) => {
                 format!("The alert ended while {to} {was} waiting for {}.", wait.words)
             }
             TargetState::Ended(None) => format!("No notification to {to} is recorded."),
             TargetState::Muted(mute) => {
                 format!("The alert {alert_is} {}, so {to} {is} not notified.", mute.words)
             }
-            TargetState::EndedInGroupWait(wait) => format!(
-                "The alert ended within group_wait ({}), so {to} {was} not notified.",
-                format_duration(*wait)
-            ),
             TargetState::Standby if self.is_firing => format!("{to} {is} on standby."),
             TargetState::Standby => format!("{to} {was} not paged."),
             TargetState::NoIntegrations => {

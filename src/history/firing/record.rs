@@ -11,12 +11,15 @@ use super::logs::Logs;
 use super::receivers::{AtReceivers, Reach};
 use crate::model::{
     Answer, ConfirmationSubject, FiringFacts, Forwarding, Judgment, LATE_AFTER, Outcome,
-    PageEvidence, PageOutcome, Silence, Tone,
+    PageEvidence, PageOutcome, Silence, Tone, name_list,
 };
 
 /// What has become of a firing. A part is `None` if tocsin lacks that path, or cannot see it.
 #[derive(Debug, Clone)]
 pub(crate) struct FiringRecord {
+    pub(crate) is_firing: bool,
+    /// False if the history may lack some of its events.
+    pub(crate) is_complete: bool,
     pub(crate) forwarding: Forwarding,
     /// A silence that has covered all of the firing at every Alertmanager.
     pub(crate) silence: Option<Arc<Silence>>,
@@ -119,8 +122,22 @@ impl FiringRecord {
             return side(Outcome::Notified, Tone::Green, format!("Alertmanager notified {to}."));
         }
 
+        if let Some(logs) = asked.filter(|logs| logs.is_routed_elsewhere()) {
+            let others = name_list(&Vec::from_iter(&logs.other_receivers));
+            let asked = logs.receiver.as_deref().unwrap_or_default();
+            let reason = format!("Alertmanager routes the alert to {others}, not to {asked}.");
+            return side(Outcome::NoPageDue, Tone::Gray, reason);
+        }
+
         if let Some((outcome, tone, reason)) = self.forwarding.judge() {
-            return side(outcome, tone, reason.to_owned());
+            let silenced = self.silence.as_ref().map(|it| {
+                format!(
+                    " The alert is silenced there{} (silence {}).",
+                    Silence::by(&it.created_by),
+                    it.id
+                )
+            });
+            return side(outcome, tone, format!("{reason}{}", silenced.unwrap_or_default()));
         }
         // `PagesMissed` is not forwarded.
         let backup = self.backup.as_ref()?;
@@ -134,7 +151,10 @@ impl FiringRecord {
         let by = if self.forwarding == Forwarding::Absent { "tocsin" } else { "A local route" };
         let reason = match local.reach() {
             Reach::NoOne => local.reason(),
-            _ => format!("{by} notified {}.", local.notified().join(", ")),
+            _ => {
+                let notified = format!("{by} notified {}.", local.notified().join(", "));
+                Vec::from_iter([notified].into_iter().chain(local.shortfall())).join(" ")
+            }
         };
         Some(Side { outcome, tone, reason })
     }

@@ -89,10 +89,9 @@ pub(crate) fn notification(
         return Ok(None);
     };
     let (at, url) = (timestamp(row.get("at")?), row.get::<_, String>("file")?.into());
-    let (new_alerts, alerts) = (row.get("new_count")?, row.get("alerts")?);
     let cause: String = row.get("cause")?;
     let sent_resolves = [true, false].into_iter().find(|sent| cause == resolves(*sent));
-    Ok(Some(UpstreamRecord { at, url, integration, firing, new_alerts, alerts, sent_resolves }))
+    Ok(Some(UpstreamRecord { at, url, integration, firing, sent_resolves }))
 }
 
 /// The values of the columns `receiver` and `integration`.

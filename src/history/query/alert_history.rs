@@ -1,13 +1,12 @@
 //! The history of one alert: its firings, its notifications, and its outcome at each Alertmanager.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::Arc;
+use std::collections::{HashMap, HashSet};
 
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
-use super::earlier::EarlierPages;
 use super::forwards::Forwards;
-use super::upstream::UpstreamHistory;
+use super::stored_firing::{StoredFiring, select};
+use super::upstream::{UpstreamHistory, both_ends};
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::{self, Span};
 use crate::history::format::facts::LastFacts;
@@ -22,53 +21,80 @@ use crate::history::records::{
 };
 use crate::history::rules::Rule;
 use crate::history::types::RecordedFiring;
-use crate::model::{
-    ChangeOutcome, FiringFacts, Forwarding, HashedMap, LabelSet, Timestamp, hash_labels,
-};
+use crate::model::{ChangeOutcome, HashedMap, LabelSet, Timestamp, hash_labels};
 
 /// How many of the newest firings, notifications and forwarding outcomes are read.
 const MAX_RESULTS: usize = 200;
 /// How many older notifications are checked after a receiver's first delivery, to find the first
 /// deliveries of its other integrations.
 const ROWS_AFTER_DELIVERY: usize = 256;
-/// How far back the pages of earlier firings are read.
+/// How far back the rows of earlier firings are read, and how many of them.
 const EARLIER_MILLIS: i64 = 7 * 24 * 3_600_000;
+const MAX_EARLIER_ROWS: usize = 1000;
 
-/// What the history holds about one alert.
+/// What the history holds about one firing of an alert, and about those before it.
 #[derive(Debug, Clone, Default)]
 pub struct AlertHistory {
-    /// The alert's content when it last started firing.
+    /// The alert's content when the firing started.
     pub alert: Option<AlertContent>,
-    /// Newest first.
-    pub firings: Vec<RecordedFiring>,
-    /// The first firing after the requested time.
+    /// The selected firing, and then the earlier ones.
+    pub firings: Vec<StoredFiring>,
+    /// The firing that has followed it.
     pub next_firing: Option<RecordedFiring>,
-    /// True if the latest firing was first recorded with a notification or its resolve, and not on
-    /// arrival.
-    pub lacks_start: bool,
-    /// The newest notifications of the latest firing and, however old, each integration's first
-    /// with each result. Newest first.
+    /// Its newest notifications and, however old, each integration's first with each result. Those of
+    /// the Alertmanagers, and their states, are among them. Newest first.
     pub notifications: Vec<NotificationRecord>,
     /// How many other notifications there are.
     pub skipped: usize,
-    /// The newest forwarding outcomes of the latest firing and, however old, its first acceptance.
-    /// Newest first.
+    /// Its newest forwarding outcomes and, however old, its first acceptance. Newest first.
     pub forwards: Vec<ForwardRecord>,
     /// How many other acceptances of the firing alert there are.
     pub skipped_acceptances: usize,
-    /// The engine's newest decisions about the latest firing, newest first.
+    /// The engine's newest decisions about it, newest first.
     pub decisions: Vec<DecisionRecord>,
-    pub earlier: EarlierPages,
-    /// What the Alertmanagers did with the latest firing.
+    /// What the Alertmanagers did with it.
     pub upstream: UpstreamHistory,
-    /// Those that were recorded for the latest firing and the week before it, by `startsAt`.
-    pub facts: BTreeMap<Timestamp, Arc<FiringFacts>>,
-    /// Likewise.
-    pub forwarding: BTreeMap<Timestamp, Forwarding>,
+    pub earlier: EarlierRows,
+}
+
+/// The rows that had an alert as firing, before the selected firing arrived.
+#[derive(Debug, Clone, Default)]
+pub struct EarlierRows {
+    /// Newest first.
+    rows: Vec<NotificationRecord>,
+    /// Older rows were not read.
+    since: Timestamp,
+}
+
+impl EarlierRows {
+    /// `None` if the rows of that time were not read.
+    pub(crate) fn between(
+        &self,
+        since: Timestamp,
+        until: Timestamp,
+    ) -> Option<Vec<NotificationRecord>> {
+        let rows = self.rows.iter().filter(|row| (since..until).contains(&row.flushed_at));
+        (since >= self.since).then(|| rows.cloned().collect())
+    }
+}
+
+impl AlertHistory {
+    /// Selects a new firing, of which nothing is recorded.
+    pub(crate) fn begin(&mut self, times: RecordedFiring) {
+        let Self { alert, mut firings, mut notifications, mut earlier, .. } = std::mem::take(self);
+        if let Some(previous) = firings.first_mut() {
+            previous.times.resolved_at.get_or_insert(times.starts_at);
+        }
+        firings.insert(0, StoredFiring::new(times, false));
+        notifications.append(&mut earlier.rows);
+
+        let earlier = EarlierRows { rows: notifications, ..earlier };
+        *self = Self { alert, firings, earlier, ..Self::default() };
+    }
 }
 
 impl History {
-    /// Returns the history of the alert with these labels, as of `at`. Blocks on I/O.
+    /// Returns all that is recorded of the alert's firing at `at`, or of its latest. Blocks on I/O.
     pub fn alert_history(
         &self,
         labels: &LabelSet,
@@ -77,7 +103,7 @@ impl History {
         Ok(self.alert_histories(&[labels], at)?.pop().unwrap_or_default())
     }
 
-    /// Returns the history of each of these alerts, reading every table once. Blocks on I/O.
+    /// Likewise for several alerts, reading every table once. Only the first gets its earlier rows.
     pub fn alert_histories(
         &self,
         alerts: &[&LabelSet],
@@ -85,11 +111,10 @@ impl History {
     ) -> Result<Vec<AlertHistory>, HistoryError> {
         let connection = self.open()?;
         let snapshot = connection.unchecked_transaction()?;
-        let until = at.map_or(i64::MAX, millis);
         let hashes: Vec<u64> = alerts.iter().map(|labels| hash_labels(labels)).collect();
-        let mut found = scan(&snapshot, &hashes, until)?;
+        let mut found = scan(&snapshot, &hashes, at.unwrap_or(Timestamp::MAX))?;
         let load = |(labels, alert): (&&LabelSet, &u64)| {
-            load(&snapshot, labels, found.remove(alert).unwrap_or_default(), until)
+            load(&snapshot, labels, found.remove(alert).unwrap_or_default())
         };
         Ok(alerts.iter().zip(&hashes).map(load).collect::<rusqlite::Result<_>>()?)
     }
@@ -98,38 +123,35 @@ impl History {
 /// What the packed tables hold about one alert. Each item has whether the alert was firing.
 #[derive(Default)]
 struct Found {
-    /// Oldest first. The other lists are newest first.
-    firings: Vec<Span>,
+    /// The spans of each firing up to the selected one, oldest first. The other lists are newest first.
+    spans: Vec<Vec<Span>>,
+    firings: Vec<StoredFiring>,
     next_firing: Option<RecordedFiring>,
     own: Vec<(IndexEntry, bool)>,
     upstream: Vec<(IndexEntry, bool)>,
-    /// The notifications from before the latest firing.
     earlier: Vec<(IndexEntry, bool)>,
     forwards: Vec<(Item, bool)>,
     skipped_acceptances: usize,
     decisions: Vec<Item>,
-    facts: BTreeMap<Timestamp, Arc<FiringFacts>>,
-    forwarding: BTreeMap<Timestamp, Forwarding>,
 }
 
 impl Found {
-    /// A firing that had ended by `until` has its final answer. Until the next one, it can be delivered.
-    fn delivered_until(&self, until: i64) -> i64 {
-        match self.firings.last() {
-            Some(newest) if newest.times.resolved_at.is_some() => newest.next_arrival - 1,
-            _ => until,
-        }
+    /// A page or a resolve can come long after the firing's end, so only the next firing ends its rows.
+    fn includes(&self, at: i64) -> bool {
+        self.since() <= at && self.next_firing.is_none_or(|next| at < millis(next.accepted_at))
     }
 
-    /// The resolved notification may come long after the alert ended, so only the start is bounded
-    /// by the firing.
+    fn selected(&self) -> Option<&RecordedFiring> {
+        Some(&self.spans.last()?.first()?.times)
+    }
+
     fn since(&self) -> i64 {
-        self.firings.last().map_or(i64::MAX, |newest| millis(newest.times.began()))
+        self.selected().map_or(i64::MAX, |times| millis(times.began()))
     }
 
     fn earlier_since(&self) -> i64 {
         let limit = self.since().saturating_sub(EARLIER_MILLIS);
-        let mut starts = self.firings.iter().map(|span| millis(span.times.began()));
+        let mut starts = self.spans.iter().flatten().map(|span| millis(span.times.began()));
         starts.find(|start| *start >= limit).unwrap_or(i64::MAX)
     }
 
@@ -153,106 +175,68 @@ impl Found {
     }
 }
 
-fn scan(connection: &Connection, alerts: &[u64], until: i64) -> rusqlite::Result<HashedMap<Found>> {
-    let mut all: HashedMap<Found> = alerts.iter().map(|alert| (*alert, Found::default())).collect();
-    for span in blocks::firings(connection, |alert| all.contains_key(&alert), until)? {
-        all.entry(span.alert).or_default().firings.push(span);
+fn scan(
+    connection: &Connection,
+    alerts: &[u64],
+    at: Timestamp,
+) -> rusqlite::Result<HashedMap<Found>> {
+    let mut spans: HashedMap<Vec<Span>> = alerts.iter().map(|alert| (*alert, Vec::new())).collect();
+    for span in blocks::firings(connection, |alert| alerts.contains(&alert), i64::MAX)? {
+        spans.entry(span.alert).or_default().push(span);
     }
-
-    if until < i64::MAX {
-        for span in blocks::firings(connection, |alert| all.contains_key(&alert), i64::MAX)? {
-            if millis(span.times.accepted_at) > until {
-                let found = all.entry(span.alert).or_default();
-                let next = found.next_firing.get_or_insert(span.times);
-                if let Some(newest) = found.firings.last_mut() {
-                    newest.next_arrival = millis(next.accepted_at);
-                }
-            }
-        }
-    }
+    let found = spans.into_iter().map(|(alert, spans)| {
+        let (mut spans, next_firing) = select(&spans, at);
+        spans.drain(..spans.len().saturating_sub(MAX_RESULTS));
+        (alert, Found { spans, next_firing, ..Found::default() })
+    });
+    let mut all: HashedMap<Found> = found.collect();
 
     let earliest = all.values().map(Found::earlier_since).min().unwrap_or(i64::MAX);
-    notified::visit(connection, earliest, |entry, alerts| {
-        for (alert, firing) in alerts.iter() {
+    notified::visit(connection, earliest, |entry, listed| {
+        for (alert, firing) in listed.iter() {
             let Some(found) = all.get_mut(&alert) else { continue };
-            if entry.at > if firing { found.delivered_until(until) } else { until } {
-                continue;
+            if found.includes(entry.at) {
+                let is_upstream = entry.outcome.is_upstream();
+                if is_upstream { &mut found.upstream } else { &mut found.own }
+                    .push((entry, firing));
             }
-            let list = match entry.outcome.is_upstream() {
-                _ if entry.at < found.since() => &mut found.earlier,
-                true => &mut found.upstream,
-                false => &mut found.own,
-            };
-            list.push((entry, firing));
+            let is_earlier = found.selected().is_some_and(|it| entry.at < millis(it.accepted_at));
+            if firing && is_earlier && alerts.first() == Some(&alert) {
+                found.earlier.push((entry, firing));
+            }
         }
     })?;
 
-    collect(connection, forwarded::TABLE, &mut all, |found, item, firing| {
-        if item.at <= found.delivered_until(until) {
-            found.add_forward(item, firing);
-        }
-    })?;
-    collect(connection, decisions::TABLE, &mut all, |found, item, _| {
-        if item.at <= until {
-            found.add_decision(item);
-        }
-    })?;
-    add_facts(connection, &mut all, until)?;
-    add_forwarding(connection, &mut all, earliest, until)?;
+    collect(connection, forwarded::TABLE, &mut all, Found::add_forward)?;
+    collect(connection, decisions::TABLE, &mut all, |found, item, _| found.add_decision(item))?;
+    add_firings(connection, &mut all, earliest)?;
     Ok(all)
 }
 
-fn add_forwarding(
+/// Reads each firing's facts, and its forwarding from `since` on.
+fn add_firings(
     connection: &Connection,
     all: &mut HashedMap<Found>,
     since: i64,
-    until: i64,
 ) -> rusqlite::Result<()> {
     let period = timestamp(since)..=Timestamp::MAX;
     let forwards = Forwards::read(connection, period, |alert| all.contains_key(&alert))?;
-    for found in all.values_mut() {
-        for span in &found.firings {
-            let until = if span.times.resolved_at.is_some() { i64::MAX } else { until };
-            // A firing that resumes another has the same `startsAt`.
-            if let Some(new) = forwards.of(span, until) {
-                let known = found.forwarding.entry(span.times.starts_at).or_insert(new);
-                *known = new.min(*known);
-            }
-        }
-    }
-    Ok(())
-}
 
-fn add_facts(
-    connection: &Connection,
-    all: &mut HashedMap<Found>,
-    until: i64,
-) -> rusqlite::Result<()> {
     // Read the whole week even without an earlier firing in it. A clock that is set back dates a
     // firing's last facts before its start.
     let began = all.values().map(Found::since).min().unwrap_or(i64::MAX);
-    let since = began.saturating_sub(EARLIER_MILLIS);
+    let spans = all.values().flat_map(|found| found.spans.iter().flatten());
+    let keys = spans.map(|span| (span.alert, span.times.pushed_start()));
+    let facts = LastFacts::read(connection, keys, began.saturating_sub(EARLIER_MILLIS)..=i64::MAX)?;
 
-    let spans = all.values().flat_map(|found| found.firings.iter().rev().take(MAX_RESULTS));
-    let has_unended = spans.clone().any(|span| span.times.resolved_at.is_none());
-    let firings = spans.map(|span| (span.alert, span.times.pushed_start()));
-    let last = LastFacts::read(connection, firings.clone(), since..=i64::MAX)?;
-    let then = (has_unended && until < i64::MAX)
-        .then(|| LastFacts::read(connection, firings, since..=until))
-        .transpose()?;
     for found in all.values_mut() {
-        for Span { alert, times, .. } in &found.firings {
-            // A firing that had ended by then has its final outcome.
-            let known = then.as_ref().filter(|_| times.resolved_at.is_none()).unwrap_or(&last);
-            if let Some(facts) = known.of(*alert, times.pushed_start()) {
-                found.facts.insert(times.starts_at, Arc::clone(facts));
-            }
-        }
+        let firings = found.spans.iter().rev();
+        found.firings = firings.filter_map(|it| StoredFiring::of(it, &forwards, &facts)).collect();
     }
     Ok(())
 }
 
-/// Passes a table's items about each alert's latest firing to `add`, newest first.
+/// Passes a table's items about each alert's selected firing to `add`, newest first.
 fn collect(
     connection: &Connection,
     table: &str,
@@ -263,7 +247,7 @@ fn collect(
     lists::visit(connection, table, since, |item, alerts| {
         for (alert, firing) in alerts.iter() {
             if let Some(found) = all.get_mut(&alert)
-                && found.since() <= item.at
+                && found.includes(item.at)
             {
                 add(found, item, firing);
             }
@@ -275,58 +259,54 @@ fn load(
     connection: &Connection,
     labels: &LabelSet,
     found: Found,
-    until: i64,
 ) -> rusqlite::Result<AlertHistory> {
-    let Found { firings, next_firing, .. } = &found;
-    let Some(newest) = firings.last() else {
-        return Ok(AlertHistory { next_firing: *next_firing, ..AlertHistory::default() });
+    let next_firing = found.next_firing;
+    let Some(newest) = found.spans.iter().flatten().next_back() else {
+        return Ok(AlertHistory { next_firing, ..AlertHistory::default() });
     };
 
-    let content = ContentReader::new(connection).get(newest.texts)?;
-    let (notifications, skipped) = notifications(connection, labels, &found, until)?;
+    let (newest_own, older) = found.own.split_at(found.own.len().min(MAX_RESULTS));
+    let firsts = first_of_each_result(connection, hash_labels(labels), older)?;
+    let upstream = both_ends(&found.upstream).filter(|(_, firing)| *firing);
+    let selected = newest_own.iter().chain(firsts.iter().rev()).chain(upstream);
+
+    // If rows remain unread, the earlier firings are complete only after the newest of them.
+    let unread = found.earlier.get(MAX_EARLIER_ROWS).map(|(entry, _)| entry.at + 1);
+    let earlier = EarlierRows {
+        rows: notifications(connection, labels, found.earlier.iter().take(MAX_EARLIER_ROWS))?,
+        since: timestamp(unread.unwrap_or_else(|| found.earlier_since())),
+    };
+
     Ok(AlertHistory {
-        alert: Some(content),
-        firings: firings.iter().rev().take(MAX_RESULTS).map(|span| span.times).collect(),
-        next_firing: *next_firing,
-        lacks_start: newest.lacks_start,
-        notifications,
-        skipped,
+        alert: Some(ContentReader::new(connection).get(newest.texts)?),
+        next_firing,
+        notifications: notifications(connection, labels, selected)?,
+        skipped: older.len() - firsts.len(),
         decisions: found.decisions.iter().filter_map(|item| decisions::record(*item)).collect(),
-        earlier: EarlierPages::read(
-            connection,
-            hash_labels(labels),
-            &found.earlier,
-            found.earlier_since(),
-        )?,
         upstream: UpstreamHistory::read(connection, &found.upstream)?,
-        facts: found.facts,
-        forwarding: found.forwarding,
+        earlier,
+        firings: found.firings,
         forwards: forwards(connection, found.forwards)?,
         skipped_acceptances: found.skipped_acceptances,
     })
 }
 
-/// Returns [`AlertHistory::notifications`] and [`AlertHistory::skipped`].
-fn notifications(
+/// Loads the rows of these entries, newest first.
+fn notifications<'a>(
     connection: &Connection,
     labels: &LabelSet,
-    found: &Found,
-    until: i64,
-) -> rusqlite::Result<(Vec<NotificationRecord>, usize)> {
-    let (newest, older) = found.own.split_at(found.own.len().min(MAX_RESULTS));
-    let firsts = first_of_each_result(connection, hash_labels(labels), older)?;
-    let mut query = connection.prepare(
+    entries: impl Iterator<Item = &'a (IndexEntry, bool)>,
+) -> rusqlite::Result<Vec<NotificationRecord>> {
+    let mut query = connection.prepare_cached(
         "SELECT notifications.*, comment, ends_at FROM notifications \
          LEFT JOIN silences ON silences.id = cause WHERE notifications.id = ?",
     )?;
     let mut records = Vec::new();
-    for (entry, firing) in newest.iter().chain(firsts.iter().rev()) {
-        let until = if *firing { found.delivered_until(until) } else { until };
-        let read = |row: &Row<'_>| as_of(record(row, labels, *firing)?, row, until);
-        records.extend(query.query_row([entry.id], read).optional()?.flatten());
+    for (entry, firing) in entries {
+        records.extend(query.query_row([entry.id], |row| record(row, labels, *firing)).optional()?);
     }
     records.sort_by_key(|record| std::cmp::Reverse(record.at));
-    Ok((records, older.len() - firsts.len()))
+    Ok(records)
 }
 
 /// Of `entries`, which are newest first, returns each integration's first with each result, oldest
@@ -389,7 +369,6 @@ fn record(row: &Row<'_>, labels: &LabelSet, firing: bool) -> rusqlite::Result<No
         why: row.get("why")?,
         reason: row.get("reason")?,
         attempts: row.get("attempts")?,
-        may_have_more_attempts: false,
         last_error: row.get::<_, Option<String>>("last_error")?.unwrap_or_default(),
         warnings: details::warnings(row)?,
         unconfirmed: row.get("unconfirmed")?
@@ -402,80 +381,6 @@ fn record(row: &Row<'_>, labels: &LabelSet, firing: bool) -> rusqlite::Result<No
         until: row.get::<_, Option<i64>>("ends_at")?.map(timestamp),
         rule: Rule::from_row(row)?,
     })
-}
-
-/// Returns the record as it stood at `until`, or `None` if its first request had not started.
-///
-/// Each attempt overwrites the row, which keeps only the times of the first failure and of the first
-/// unconfirmed request. Before its last response, a notification was therefore in one of two states:
-/// its first request was in flight, or a request had failed.
-fn as_of(
-    record: NotificationRecord,
-    row: &Row<'_>,
-    until: i64,
-) -> rusqlite::Result<Option<NotificationRecord>> {
-    if millis(record.at) <= until {
-        return Ok(Some(record));
-    }
-
-    let time = |column| row.get::<_, Option<i64>>(column);
-    let had_last_started = time("duration")?.is_none_or(|took| millis(record.at) - took <= until);
-    if record.attempts <= 1 && !had_last_started {
-        return Ok(None);
-    }
-
-    // Schema 9 has neither time, so assume the earliest.
-    let earliest = |happened: bool| happened.then(|| millis(record.flushed_at));
-    let failed_at = time("failed_at")?.or_else(|| earliest(record.attempts > 1));
-    let unconfirmed_at = time("unconfirmed_at")?.or_else(|| earliest(record.unconfirmed));
-
-    let record = without_last_response(record);
-    Ok(Some(match failed_at.filter(|at| *at <= until) {
-        None => awaiting_first_response(record),
-        Some(failed_at) => NotificationRecord {
-            at: timestamp(failed_at),
-            outcome: NotificationOutcome::Failed,
-            reason: failure_reason(&record),
-            unconfirmed: unconfirmed_at.is_some_and(|at| at <= until),
-            // Only a request that was to succeed matters, because it may already have arrived.
-            in_flight: record.outcome.is_delivered() && had_last_started,
-            ..record
-        },
-    }))
-}
-
-/// The row does not say when each attempt began, so only the first is certain.
-fn without_last_response(record: NotificationRecord) -> NotificationRecord {
-    NotificationRecord {
-        omitted: false,
-        attempts: 1,
-        may_have_more_attempts: record.attempts > 1,
-        warnings: Vec::new(),
-        ..record
-    }
-}
-
-fn awaiting_first_response(record: NotificationRecord) -> NotificationRecord {
-    NotificationRecord {
-        at: record.flushed_at,
-        outcome: NotificationOutcome::Pending,
-        reason: "no response yet".to_owned(),
-        last_error: String::new(),
-        unconfirmed: false,
-        in_flight: true,
-        ..record
-    }
-}
-
-/// After a successful retry, `reason` has that response instead of the error.
-fn failure_reason(record: &NotificationRecord) -> String {
-    if record.outcome == NotificationOutcome::Failed {
-        record.reason.clone()
-    } else if record.last_error.is_empty() {
-        "the error was not kept".to_owned()
-    } else {
-        record.last_error.clone()
-    }
 }
 
 fn forwards(

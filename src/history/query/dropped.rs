@@ -6,7 +6,7 @@ use rusqlite::{OptionalExtension as _, Row};
 use crate::history::error::HistoryError;
 use crate::history::format::schema::{millis, timestamp};
 use crate::history::handle::History;
-use crate::model::{LabelSet, Matchers, Timestamp};
+use crate::model::{LabelSet, Matchers, Timestamp, sentence};
 
 const MAX_SCANNED_ROWS: u32 = 10_000;
 const MAX_RESULTS: usize = 5;
@@ -25,6 +25,14 @@ pub struct Dropped {
 }
 
 impl Dropped {
+    /// What has happened to the alert, as a sentence.
+    pub(super) fn reason(&self) -> String {
+        sentence(&match self.status {
+            None => format!("tocsin dropped it on arrival, because of {}", self.by),
+            Some(status) => format!("tocsin rejected its push with status {status}: {}", self.by),
+        })
+    }
+
     /// The `labels` of a rejected push whose alerts are unknown.
     pub const NO_LABELS: &str = "{}";
 

@@ -135,7 +135,7 @@ impl History {
                 labels: name.labels.clone(),
                 names: vec![name],
                 count: 1,
-                reason: dropped.by,
+                reason: dropped.reason(),
                 ..SearchEntry::default()
             })
         });

@@ -23,6 +23,10 @@ pub struct UpstreamHistory {
 }
 
 impl UpstreamHistory {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.notifications.is_empty() && self.states.is_empty()
+    }
+
     /// Loads `entries`, which are newest first, each with whether the alert was firing.
     pub(super) fn read(
         connection: &Connection,
@@ -45,7 +49,9 @@ impl UpstreamHistory {
     }
 }
 
-fn both_ends(entries: &[(IndexEntry, bool)]) -> impl Iterator<Item = &(IndexEntry, bool)> {
+pub(super) fn both_ends(
+    entries: &[(IndexEntry, bool)],
+) -> impl Iterator<Item = &(IndexEntry, bool)> {
     let (newest, older) = entries.split_at(entries.len().min(MAX_ROWS));
     newest.iter().chain(&older[older.len().saturating_sub(MAX_ROWS)..])
 }

@@ -38,8 +38,8 @@ fn an_alertmanagers_notification_is_stored_once_and_is_not_tocsins_own() {
     assert_eq!((oldest.at, oldest.alertmanager.as_deref()), (old, Some("http://am")));
 
     let past = history.alert_history(&alert("Disk", NOW).labels, None).unwrap();
-    assert!(past.notifications.is_empty());
-    assert_eq!(Vec::from_iter(past.firings.iter().map(|firing| firing.accepted_at)), [NOW]);
+    assert!(past.notifications.iter().all(|row| row.outcome.is_upstream()));
+    assert_eq!(Vec::from_iter(past.firings.iter().map(|firing| firing.times.accepted_at)), [NOW]);
     let sent = past.upstream.notifications.iter().map(|sent| (sent.at, &*sent.integration.kind));
     assert_eq!(Vec::from_iter(sent), [(later(31), "email"), (later(31), "webhook")]);
     let reader = HistoryReader::open(None, directory.path()).unwrap();

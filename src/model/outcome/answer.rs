@@ -73,6 +73,13 @@ impl Answer {
         let name = format!("{}{late}", outcome.name());
         Self { outcome, name, tone, reason, late_seconds: delay.map(|it| it.as_secs()) }
     }
+
+    /// The name as a command prints it, such as `PAGED 12m late`.
+    #[must_use]
+    pub fn headline(&self) -> String {
+        let name = self.outcome.name();
+        self.name.replacen(name, &name.to_uppercase(), 1)
+    }
 }
 
 impl Forwarding {

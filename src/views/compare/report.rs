@@ -1,5 +1,6 @@
 //! Builds the response of `GET /api/v1/compare`.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -9,7 +10,7 @@ use super::classify::Class;
 use super::trial::{self, Finding, Unrendered};
 use crate::history::{History, HistoryError, Zone};
 use crate::model::{Fingerprint, LabelSet, Timestamp, Unreceived};
-use crate::views::explain::response::Explanation;
+use crate::views::explain::response::{Explanation, PathKind};
 use crate::views::explain::{ExplainError, Question, Sources, gather, render};
 
 /// How many of the newest differences, and how many errors, are listed.
@@ -19,7 +20,7 @@ const EXPLAIN_BUDGET: Duration = Duration::from_secs(5);
 
 /// Compares the firings from `since`. `margin` is `--delivery.fallback-after`. Blocks on I/O.
 pub(crate) fn report(
-    sources: &Sources,
+    sources: &Arc<Sources>,
     history: &History,
     mut unreceived: Vec<Unreceived>,
     since: Timestamp,
@@ -102,7 +103,7 @@ fn longest_wait(sources: &Sources, labels: &LabelSet) -> Duration {
 
 /// Why the shadow would not have notified, according to `explain`.
 fn explain(
-    sources: &Sources,
+    sources: &Arc<Sources>,
     finding: &Finding<'_>,
     zone: &Zone,
 ) -> Result<Option<String>, HistoryError> {
@@ -114,11 +115,12 @@ fn explain(
             Question { fingerprint: Some(&fingerprint), at, receiver, ..Question::default() };
         match gather(sources, &question) {
             Ok(evidence) => {
-                let Explanation { receivers, verdict, .. } = render(&evidence, zone);
+                let Explanation { receivers, paths, .. } = render(&evidence, zone);
                 if receivers.iter().all(|name| name != finding.target.0) {
                     return Ok(Some(format!("tocsin routes it to {}", receivers.join(", "))));
                 }
-                return Ok(Some(verdict.summary.text));
+                let own = paths.into_iter().find(|path| path.kind == PathKind::Local);
+                return Ok(own.map(|path| path.text));
             }
             Err(ExplainError::History(error)) => return Err(error),
             Err(ExplainError::UnknownReceiver(_) | ExplainError::Absent(_)) => {}

@@ -1,18 +1,16 @@
-//! Explains whether an alert caused a notification, and why or why not.
+//! Prints the record of one alert's firing: whether it paged, and why or why not.
 //!
-//! Data flows in one direction. `evidence` collects what the engine, the history and the
-//! Alertmanagers know. `verdict` reduces that to a typed result, without I/O or sentences.
-//! `wording` renders the result once, as the `response` that the CLI and the web UI display.
+//! `evidence` finds the firing, and collects what the engine, the history and the Alertmanagers know
+//! of it. `src/history/firing/` builds the record from that, and gives its answer. `wording` lays it
+//! out as the `response` that the CLI and the web UI display, and `table` maps it to the JSON's verdict.
 
 mod evidence;
 mod relabel_drops;
 pub(crate) mod response;
-mod verdict;
+mod table;
 mod wording;
 
-pub(crate) use evidence::{
-    ExplainError, Question, RuleEvidence, Sources, check_receiver, gather, receiver_of,
-};
+pub(crate) use evidence::{ExplainError, Question, RuleEvidence, Sources, check_receiver, gather};
 pub(crate) use relabel_drops::{RelabelDrop, RelabelDrops};
 pub(crate) use wording::{gap_notes, host, is_internal_label, render, render_absence};
 

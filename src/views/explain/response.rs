@@ -4,21 +4,23 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::verdict::Kind;
 use crate::history::{Escalation, Rule};
-use crate::model::{Answer, LabelMap, WordedOutcome};
+use crate::model::{Answer, LabelMap, Outcome, WordedOutcome};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Explanation {
     pub(crate) alert: Alert,
     pub(crate) verdict: Verdict,
+    pub(crate) paths: Vec<Path>,
     pub(crate) receivers: Vec<String>,
     pub(crate) route: Vec<String>,
     pub(crate) routes: Vec<Route>,
     pub(crate) next: Vec<Next>,
     pub(crate) events: Vec<Event>,
     pub(crate) firings: Vec<Firing>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next_firing_at: Option<String>,
     pub(crate) others: usize,
     pub(crate) matches: Vec<Match>,
     pub(crate) notes: Vec<String>,
@@ -55,7 +57,7 @@ pub(crate) struct Alert {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Summary {
-    pub(crate) kind: Kind,
+    pub(crate) kind: String,
     pub(crate) label: String,
     pub(crate) text: String,
     pub(crate) summary: String,
@@ -68,6 +70,37 @@ pub(crate) struct Summary {
     pub(crate) answer: Option<Answer>,
     #[serde(flatten)]
     pub(crate) outcome: Option<WordedOutcome>,
+}
+
+impl Summary {
+    pub(crate) fn exit_code(&self) -> u8 {
+        match self.answer.as_ref().map(|answer| answer.outcome) {
+            // A chat message does not make up for the page.
+            Some(Outcome::Missed) => 1,
+            _ if self.notified => 0,
+            Some(Outcome::NoPageDue) => 1,
+            _ if self.known => 1,
+            _ => 3,
+        }
+    }
+}
+
+/// One path's line.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Path {
+    pub(crate) kind: PathKind,
+    pub(crate) name: String,
+    pub(crate) text: String,
+    pub(crate) next: Vec<Next>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum PathKind {
+    Forwarding,
+    Pagers,
+    Local,
+    Backup,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

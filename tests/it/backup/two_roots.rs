@@ -55,10 +55,12 @@ async fn every_view_tells_the_local_notification_from_the_backups_page() {
 
     let explained = eventually("both notifications", || async {
         let text = tocsin.printed(&["explain", "DiskFull", "--json"]).await;
-        let text =
-            serde_json::from_str::<Value>(&text).ok()?["verdict"]["text"].as_str()?.to_owned();
-        let (backup, local) = text.split_once("Local routes: ")?;
-        (backup.contains("sms") && local.contains("chat"))
+        let paths = serde_json::from_str::<Value>(&text).ok()?["paths"].take();
+        let line = |kind: &str| {
+            paths.as_array()?.iter().find(|path| path["kind"] == kind)?["text"].as_str()
+        };
+        let (backup, local) = (line("backup")?, line("local")?);
+        (backup.contains("sms was notified") && local.contains("chat was notified"))
             .then(|| (backup.to_owned(), local.to_owned()))
     })
     .await;

@@ -44,14 +44,14 @@ async fn two_rule_engines_that_disagree_are_named() {
 }
 
 #[tokio::test]
-async fn an_alert_that_always_arrives_ended_points_to_the_clients_clock() {
+async fn an_alert_that_always_arrives_ended_names_its_client() {
     let sink = Sink::start().await;
     let tocsin = standalone(&sink).await;
     for _ in 0..3 {
         push(&tocsin, "Disk", "one", ago(5)).await;
     }
     let text = explain(&tocsin, "Disk").await;
-    let (_, client) = text.split_once("check the clock of ").expect(&text);
+    let (_, client) = text.split_once("Only the alert's resolve arrived from ").expect(&text);
     assert!(client.chars().take(60).collect::<String>().contains("127.0.0.1"), "{text}");
 }
 
@@ -96,17 +96,15 @@ async fn a_scripts_alert_is_not_attributed_to_prometheus() {
     let alertmanager = Sink::start().await;
     alertmanager.set_reply(Reply::Status(503));
     let tocsin = TocsinBuilder::forwarding_to(&[alertmanager.address().to_string()]).start().await;
-    for (name, agent, sender) in
-        [("Export", "curl/8.14.1", "The sender"), ("Disk", "Prometheus/3.5.3", "Prometheus")]
-    {
+    for (name, agent) in [("Export", "curl/8.14.1"), ("Disk", "Prometheus/3.5.3")] {
         let request =
             tocsin.request(reqwest::Method::POST, "/api/v2/alerts").header("user-agent", agent);
         let alerts = json!([{ "labels": { "alertname": name } }]);
         request.json(&alerts).send().await.expect("a response");
-        let doubt = format!("{sender} may have sent the alert");
-        eventually(&doubt, || async {
-            explain(&tocsin, name).await.contains(&doubt).then_some(())
+        let text = eventually("the doubt about a direct push", || async {
+            Some(explain(&tocsin, name).await).filter(|it| it.contains("If its sender also pushes"))
         })
         .await;
+        assert_eq!(text.contains("Prometheus"), agent.starts_with("Prometheus"), "{text}");
     }
 }

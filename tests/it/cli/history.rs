@@ -66,11 +66,11 @@ const SITUATIONS: [(&str, &str, &str, &str); 27] = [
     ("Resolved", "notified", "team was notified after", "route:"),
     ("Late", "notified", "The alert is now silenced by ops", "route:"),
     ("Silenced", "silenced", "The alert is silenced by ops (silence ", ""),
-    ("Inhibited", "inhibited", "inhibited by ClusterDown.", "source_matchers"),
+    ("Inhibited", "inhibited", "inhibited by ClusterDown", "source_matchers"),
     ("Muted", "muted", "is muted by always", "alertname=Muted"),
     ("Inactive", "muted", "is muted outside of never", "alertname=Inactive"),
-    ("Waiting", "pending", "Waiting for group_wait (1h)", "alertname=~Waiting"),
-    ("Short", "resolved", "team was waiting for group_wait (1h).", "alertname=~Waiting"),
+    ("Waiting", "pending", "team is waiting for group_wait (1h)", "alertname=~Waiting"),
+    ("Short", "resolved", "ended within group_wait (1h)", "alertname=~Waiting"),
     ("Unheard", "nobody", "The receiver nobody had no integrations", "alertname=~Nobody"),
     ("Partly", "notified", "team was notified after", "alertname=Partly"),
     ("Failing", "failed", "failing/webhook[0] failed", "alertname=~Failing"),
@@ -79,11 +79,11 @@ const SITUATIONS: [(&str, &str, &str, &str); 27] = [
     ("Refused", "failed", "400", "alertname=Refused"),
     ("Nobody", "nobody", "The receiver nobody has no integrations", "alertname=~Nobody"),
     ("Early", "notified", "team was notified after", "alertname=~Early"),
-    ("Joined", "pending", "Waiting for group_interval (1h)", "alertname=~Early"),
+    ("Joined", "pending", "waiting for group_interval (1h)", "alertname=~Early"),
     ("Retried", "notified", "retried was notified after", "alertname=Retried"),
     ("Both", "notified", " and ", "alertname="),
     ("Half", "partial", "failing/webhook[0] failed", "alertname=~Both"),
-    ("Acknowledged", "notified", "ana acknowledged the alert, so it is not repeated.", "route:"),
+    ("Acknowledged", "notified", "ana acknowledged the alert until", "route:"),
     ("TimedOut", "notified", "team was notified after", "route:"),
     ("Freed", "notified", "team was notified after", "route:"),
     ("Moved", "notified", "team was notified after", "alertname=Moved"),
@@ -159,7 +159,8 @@ async fn explain(tocsin: &Tocsin, name: &str) -> Value {
     tocsin.json(&format!("/api/v1/explain?filter=alertname=%22{name}%22")).await
 }
 
-/// Checks every situation as of the time `at`, or as of now if that is empty.
+/// Checks every situation in the firing of the time `at`, which has ended, or in the latest if that is
+/// empty.
 async fn check(tocsin: &Tocsin, yaml: &str, when: &str, at: &str) {
     for (name, kind, sentence, line) in SITUATIONS {
         let is_expected = |response: &Value| {
@@ -171,9 +172,10 @@ async fn check(tocsin: &Tocsin, yaml: &str, when: &str, at: &str) {
             let has_location = verdict["file"] == "prometheus.yml"
                 && verdict["rule"].is_string()
                 && lines.iter().any(|decided| decided.contains(line));
-            // Verdicts about the past are worded differently.
-            let has_sentence = !at.is_empty()
-                || verdict["text"].as_str().is_some_and(|text| text.contains(sentence));
+            // A firing that has ended is worded differently, and is no longer pending.
+            let printed = format!("{} {}", verdict["text"], response["notes"]);
+            let has_sentence = !at.is_empty() || printed.contains(sentence);
+            let kind = if !at.is_empty() && kind == "pending" { "resolved" } else { kind };
             verdict["kind"] == kind && has_sentence && (line.is_empty() || has_location)
         };
         let began = tokio::time::Instant::now();
@@ -235,7 +237,10 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     assert!(response["verdict"]["until"].is_string() && response["firings"][0]["to"].is_null());
 
     let partly = tocsin.json("/api/v1/explain?filter=alertname=Partly&receiver=other").await;
-    assert_eq!(partly["verdict"]["text"], "The alert is muted by always.");
+    assert_eq!(
+        partly["verdict"]["summary"],
+        "The alert is muted by always, so other is not notified."
+    );
     assert_eq!(partly["next"], json!([]));
     let muted = tocsin.json("/api/v1/groups?state=muted&filter=alertname=Inactive").await;
     assert_eq!(muted["groups"][0]["notifications"][0]["outside"], true, "{muted:#}");
@@ -257,7 +262,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
 
     let shown = tocsin.command(&["explain", "Inhibited"]).await;
     let text = String::from_utf8(shown.stdout).unwrap();
-    assert!(text.starts_with("INHIBITED   The alert is inhibited by ClusterDown"), "{text}");
+    assert!(text.starts_with("NO PAGE DUE   The alert is inhibited by ClusterDown"), "{text}");
     assert!(text.contains("prometheus.yml:"), "{text}");
     assert_eq!(shown.status.code(), Some(1));
     assert_eq!(
@@ -285,7 +290,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     let other = tocsin.command(&["explain", "Notified", "--receiver=failing"]).await;
     let text = String::from_utf8(other.stdout).unwrap();
     assert!(
-        text.starts_with("NOT NOTIFIED   The alert is routed to team, not to failing."),
+        text.starts_with("NO PAGE DUE   The alert is routed to team, not to failing."),
         "{text}"
     );
     let message = tocsin.json("/api/v1/history?text=message%20on").await;
@@ -324,7 +329,7 @@ async fn every_situation_is_explained_with_the_line_that_decided() {
     tocsin.push(&firing("Moved")).await.expect("a response");
     eventually("both receivers are notified", || async {
         let text = explain(&tocsin, "Moved").await["verdict"]["text"].clone();
-        text.as_str()?.contains(" and other ").then_some(())
+        text.as_str()?.contains("tocsin notified team, other.").then_some(())
     })
     .await;
     let response = explain(&tocsin, "Acknowledged").await;
@@ -368,7 +373,7 @@ async fn explain_covers_notifications_by_other_peers() {
     for name in ["Notified", "Alone", "Crowded"] {
         second.push(&firing(name)).await.expect("a response");
     }
-    let waits = "Waiting for the cluster peers that notify team first. A cluster peer may have";
+    let waits = "team is waiting for the cluster peers that notify first.";
     wait_for_verdict(&second, "Alone", waits).await;
     wait_for_verdict(&second, "Crowded", "--dispatch.max-aggregation-groups").await;
     first.push(&firing("Notified")).await.expect("a response");
@@ -651,7 +656,7 @@ async fn explain_includes_the_state_at_the_alertmanager() {
     );
     let tocsin = TocsinBuilder::new(&yaml).start().await;
     for (name, kind, sentence) in [
-        ("Quiet", "silenced", "The alert is silenced by bob at 127.0.0.1:"),
+        ("Quiet", "silenced", "The alert is silenced there by bob (silence 3f2c)"),
         ("Loud", "forwarded", &format!("http://{} accepted the alert.", alertmanager.address())),
     ] {
         tocsin.push(&firing(name)).await.expect("a response");
@@ -670,7 +675,7 @@ async fn a_backup_is_explained_before_and_after() {
     let dead = free_port();
     for (after, kind, sentence) in [
         ("1h", "unknown", format!("127.0.0.1:{dead} has not accepted the alert from tocsin")),
-        ("1s", "notified", "unreachable\". team was notified as the backup after".to_owned()),
+        ("1s", "notified", "Backup: team was notified after".to_owned()),
     ] {
         let yaml = format!(
             "alerting: {{alertmanagers: [{{static_configs: [{{targets: ['127.0.0.1:{dead}']}}]}}]}}"
@@ -710,7 +715,7 @@ async fn an_alert_that_resolved_before_it_was_forwarded_is_explained() {
     tocsin.push(&alert).await.expect("a response");
     eventually("the alert has resolved", || async {
         let verdict = explain(&tocsin, "Brief").await["verdict"].clone();
-        let sentence = "before an Alertmanager accepted it from tocsin.";
+        let sentence = "No Alertmanager accepted the alert from tocsin.";
         (verdict["kind"] == "unknown" && verdict["text"].as_str()?.contains(sentence)).then_some(())
     })
     .await;

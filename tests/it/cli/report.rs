@@ -116,7 +116,7 @@ async fn a_forwarder_names_the_firings_that_no_alertmanager_accepted() {
     })
     .await;
     for (name, headline, listed) in [
-        ("Late", "WAITING   tocsin has stored", "tocsin is retrying"),
+        ("Late", "WAITING   No Alertmanager has accepted it yet", "tocsin is retrying"),
         ("Lost", "NOT FORWARDED", "stopped retrying"),
     ] {
         let output = tocsin.command(&["explain", name]).await;

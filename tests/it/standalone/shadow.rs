@@ -38,9 +38,9 @@ async fn shadow_mode_records_notifications_without_sending_them() {
         (verdict["kind"] == "withheld" && verdict["line"] == 1).then_some(verdict)
     })
     .await;
-    assert_eq!(verdict["notified"], false);
+    assert_eq!((&verdict["notified"], &verdict["label"]), (&json!(false), &json!("SHADOW")));
     let shown = shadow.printed(&["explain", "Down"]).await;
-    assert!(shown.starts_with("SHADOW   team would have been notified after"), "{shown}");
+    assert!(shown.starts_with("NOT NOTIFIED   team would have been notified after"), "{shown}");
     eventually("the history lists both", || async {
         let listed = shadow.printed(&["history"]).await;
         (listed.contains("--delivery.local=shadow") && listed.contains("2 withheld.")).then_some(())

@@ -82,7 +82,9 @@ impl Ends {
 pub(in crate::engine::forwarding) enum End {
     Flushing(Flush),
     /// An inhibitor that has ended still mutes it, so Alertmanager drops the resolve without a notification.
-    Muted { until: Timestamp },
+    Muted {
+        until: Timestamp,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

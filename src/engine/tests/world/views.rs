@@ -40,9 +40,11 @@ impl Views {
         if world.flags.confirm {
             world.confirm();
         }
+        let tenants =
+            world.alertmanagers.iter().filter_map(|it| Some((it.destination.set, it.tenant?)));
         Self {
             history: History::start(&settings, Rules::default(), false).unwrap(),
-            rules: Rules::for_test(None, world.sidecar.engine.delivery().plan().cloned(), true),
+            rules: Rules::for_tenants(world.sidecar.engine.delivery().plan().cloned(), tenants),
             unwritten: Vec::new(),
             recorded: BTreeMap::new(),
             _directory: directory,
@@ -74,7 +76,7 @@ impl Views {
         !self.history.alerts(&by_name(name), at).unwrap().is_empty()
     }
 
-    /// Explains the alert's latest firing as of `at`.
+    /// Explains the alert's firing at `at`, or its latest.
     pub(crate) fn explain(
         &mut self,
         world: &mut World,
@@ -91,7 +93,6 @@ impl Views {
             alertmanager_plans: paging.plans().cloned().collect(),
             confirmations: world.flags.confirm.then(|| world.confirmer.states()),
             paging: world.flags.confirm.then_some(paging),
-            logs_read_at: Some(now),
             has_failed_reload: false,
             drops: Vec::new(),
             last_push_at: None,
@@ -104,7 +105,7 @@ impl Views {
             has_failed_peers: false,
         };
         let question = Question { matchers: by_name(name), at, ..Question::default() };
-        let evidence = gather(&sources, &question).unwrap();
+        let evidence = gather(&Arc::new(sources), &question).unwrap();
         json!(render(&evidence, &Zone::named(None)))
     }
 

@@ -72,8 +72,13 @@ fn by_matchers(
 ) -> Result<Vec<Match>, HistoryError> {
     let mut found: HashMap<LabelSet, (Timestamp, Urgency)> = HashMap::new();
     if let Some(history) = &sources.history {
-        let recorded = history.alerts(matchers, at)?.into_iter();
-        found.extend(recorded.map(|(starts_at, labels)| (labels, (starts_at, Urgency::Resolved))));
+        let mut recorded = history.alerts(matchers, at)?;
+        // An alert that began while tocsin was down has arrived only later.
+        if let Some(at) = at.filter(|_| recorded.is_empty()) {
+            recorded = history.alerts(matchers, None)?;
+            recorded.retain(|(starts_at, _)| *starts_at <= at);
+        }
+        found.extend(recorded.into_iter().map(|(at, labels)| (labels, (at, Urgency::Resolved))));
         if let Some(at) = at.filter(|_| found.len() > 1) {
             for labels in history.firing_at(matchers, at)? {
                 found.entry(labels).and_modify(|(_, urgency)| *urgency = Urgency::Firing);
@@ -162,14 +167,10 @@ pub(super) fn absence(
     let at = question.at.unwrap_or(sources.now);
     let gap = gaps.iter().find(|gap| gap.touches(at, at)).cloned();
     if question.at.is_some()
+        && gap.is_none()
         && let Some((labels, next)) = first_after(sources, history, question, at)?
     {
-        if let Some(absence) = during_downtime(sources, gaps, next, at) {
-            return Ok(absence);
-        }
-        if gap.is_none() {
-            return Ok(Absence::TooEarly { asked: at, labels, arrived: next.accepted_at });
-        }
+        return Ok(Absence::TooEarly { asked: at, labels, arrived: next.accepted_at });
     }
 
     if gap.is_none()
@@ -189,19 +190,6 @@ pub(super) fn absence(
         last_push: last_push.map(|last| at.since(last)),
         has_peers: sources.has_peers,
     }))
-}
-
-/// Describes a `firing` that arrived after `at`, if it had started by then while tocsin was down.
-pub(super) fn during_downtime(
-    sources: &Sources,
-    gaps: &[Gap],
-    firing: RecordedFiring,
-    at: Timestamp,
-) -> Option<Absence> {
-    let started = firing.starts_at;
-    let mut downtimes = gaps.iter().filter(|gap| matches!(gap, Gap::Downtime(..)));
-    let downtime = downtimes.find(|gap| started <= at && gap.touches(started, started))?.clone();
-    Some(Absence::DuringDowntime { firing, downtime, has_alertmanagers: sources.rules.forwards() })
 }
 
 /// Returns the names of recent alerts that resemble the requested name, the closest in length first.

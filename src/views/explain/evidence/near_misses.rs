@@ -1,4 +1,4 @@
-//! Finds the silences and acknowledgements that were probably meant for an alert, but do not apply.
+//! Finds the silences that were probably meant for an alert, but do not apply.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,8 @@ pub(super) fn add<'a>(
     (began, end): (Timestamp, Timestamp),
 ) {
     let candidates = silences.filter(|silence| {
-        silence.starts_at < silence.ends_at
+        !silence.is_acknowledgement()
+            && silence.starts_at < silence.ends_at
             && silence.starts_at.min(silence.updated_at) <= end
             && silence.starts_at <= end + START_LOOKAHEAD
             && silence.ends_at + EXPIRY_LOOKBACK > began
@@ -38,7 +39,6 @@ pub(super) fn add<'a>(
 
     for silence in candidates {
         let miss = match failing_matcher(silence, labels) {
-            _ if silence.is_acknowledgement() => missed_acknowledgement(silence, labels, began),
             Some(None) if silence.ends_at <= began || silence.starts_at > end => {
                 Some((None, false))
             }
@@ -57,22 +57,6 @@ pub(super) fn add<'a>(
             found.truncate(MAX_NEAR_MISSES);
         }
     }
-}
-
-/// Finds an earlier acknowledgement of the same alert name: of the previous firing, or of an alert
-/// that this one may have replaced, as a pod does.
-fn missed_acknowledgement(
-    ack: &Silence,
-    labels: &LabelSet,
-    began: Timestamp,
-) -> Option<(Option<SilenceMatcher>, bool)> {
-    let set = ack.matcher_sets.compiled().sets.iter().flatten().next()?;
-    let failing: Vec<_> = set.iter().filter(|matcher| !matcher.matches(labels)).collect();
-    let is_same_name = failing.iter().all(|matcher| matcher.name() != "alertname");
-    if !is_same_name || ack.starts_at >= began {
-        return None;
-    }
-    Some((failing.first().map(|matcher| (*matcher).into()), !failing.is_empty()))
 }
 
 /// Returns true if the silence matches the alert.

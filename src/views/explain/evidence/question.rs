@@ -1,13 +1,12 @@
 //! What is asked, where the evidence comes from, and why there may be none.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::routing::distinct;
 use crate::confirm::ConfirmationStates;
 use crate::engine::{Paging, Plan, StatusView};
-use crate::history::{Dropped, Gap, History, HistoryError, RecordedFiring, Rules};
+use crate::history::{Dropped, Gap, History, HistoryError, Rules};
 use crate::model::{LabelSet, Matchers, Timestamp};
 use crate::views::explain::relabel_drops::RelabelDrop;
 
@@ -17,7 +16,7 @@ pub(crate) struct Question<'a> {
     /// Takes precedence over `matchers`.
     pub(crate) fingerprint: Option<&'a str>,
     pub(crate) matchers: Matchers,
-    /// The time to explain. `None` means now.
+    /// Selects the firing of this time, instead of the latest.
     pub(crate) at: Option<Timestamp>,
     pub(crate) receiver: Option<&'a str>,
     /// Also lists the routes and inhibition rules that do not apply.
@@ -37,8 +36,6 @@ pub(crate) struct Sources {
     pub(crate) confirmations: Option<ConfirmationStates>,
     /// `None` without confirmation.
     pub(crate) paging: Option<Arc<Paging>>,
-    /// When the Alertmanagers' notification logs were last read.
-    pub(crate) logs_read_at: Option<Timestamp>,
     /// True if the last reload failed, so that the files differ from `rules`.
     pub(crate) has_failed_reload: bool,
     pub(crate) drops: Vec<RelabelDrop>,
@@ -93,14 +90,6 @@ pub(crate) enum Absence {
         labels: LabelSet,
         arrived: Timestamp,
     },
-    /// The alert started firing while tocsin was down, and arrived after the time that was asked
-    /// about.
-    DuringDowntime {
-        firing: RecordedFiring,
-        downtime: Gap,
-        /// Whether the rule engine may also push to the Alertmanagers.
-        has_alertmanagers: bool,
-    },
     /// An alert with the same name has fired, but its labels do not match.
     OtherLabels {
         selector: String,
@@ -153,10 +142,13 @@ pub(crate) fn check_receiver(
 ) -> Result<(), UnknownReceiver> {
     let own = live.delivery.iter().flat_map(|view| &view.plan().definition().receivers);
     let upstream = alertmanager_plans.iter().flat_map(|plan| &plan.definition().receivers);
-    let known = distinct(own.chain(upstream).map(|receiver| Arc::clone(&receiver.name)));
+    let mut known = Vec::from_iter(own.chain(upstream).map(|receiver| Arc::clone(&receiver.name)));
     if known.iter().any(|name| **name == *receiver) {
         return Ok(());
     }
+
+    let mut seen = HashSet::new();
+    known.retain(|name| seen.insert(Arc::clone(name)));
     Err(UnknownReceiver { name: receiver.to_owned(), known })
 }
 

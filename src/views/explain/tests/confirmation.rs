@@ -10,7 +10,7 @@ use crate::confirm::{ConfirmSettings, Confirmer};
 use crate::engine::{
     DeliveryInput, EntryDefinition, Input, Options, Report, VirtualRun as _, alert_hash,
 };
-use crate::history::{Search, UpstreamRecord};
+use crate::history::{Logs, Search};
 use crate::model::{
     Accepted, Alert, AtBackup, BackupCause, ChangeOutcome, Confirmation,
     ConfirmationState as State, ConfirmationSubject as Subject, FiringFacts, ForwardOutcome,
@@ -76,25 +76,28 @@ pub(super) fn notify(tocsin: &mut Instance, alert: &Arc<Alert>, receiver: &str, 
 
 pub(super) fn explain_with(tocsin: &Instance, states: Vec<Confirmation>) -> Value {
     let mut evidence = tocsin.evidence("Disk");
-    evidence.add_confirmations(Some(states));
-    evidence.add_upstream_statuses(Vec::new(), &tocsin.sources().live);
+    evidence.logs = Some(Logs::new(&evidence.past.upstream, &states, None));
     rendered(&evidence)
 }
 
 #[test]
 fn an_alert_waits_becomes_overdue_and_is_confirmed() {
     let (mut tocsin, alert) = sidecar();
-    assert_verdict(&explain_with(&tocsin, Vec::new()), "forwarded", 3, "is not yet confirmed");
+    assert_verdict(
+        &explain_with(&tocsin, Vec::new()),
+        "forwarded",
+        3,
+        "No notification by an Alertmanager",
+    );
     tocsin.run_until(at(10));
     set(&mut tocsin, &alert, "oncall", waiting());
-    let text = "has not notified oncall (pagerduty) yet. The deadline is 12:07:30 UTC.";
+    let text = "The log shows no notification to oncall (pagerduty).";
     assert_verdict(&tocsin.explain("Disk"), "pending", 3, text);
+    assert_eq!(tocsin.explain("Disk")["next"][0]["at"], at(450).to_rfc3339_millis());
     tocsin.run_until(at(490));
     set(&mut tocsin, &alert, "oncall", overdue());
     let response = tocsin.explain("Disk");
-    let text = "Alertmanager has not notified oncall (pagerduty). Alertmanager accepted the alert \
-        at 12:00:00 UTC, and the deadline passed at 12:07:30 UTC.";
-    assert_verdict(&response, "overdue", 1, text);
+    assert_verdict(&response, "overdue", 1, "to oncall (pagerduty). It is overdue.");
     assert_eq!(response["verdict"]["label"], "OVERDUE");
     let expected = json!([{
         "alertmanager": "http://am/api/v2/alerts", "receiver": "oncall", "integration": "pagerduty[0]",
@@ -117,7 +120,7 @@ fn an_alert_waits_becomes_overdue_and_is_confirmed() {
         timeline(&response)[3..5],
         ["12:08:10 Overdue at am", "12:10:01 Alertmanager notified oncall"]
     );
-    assert_verdict(&tocsin.explain_at("Disk", 500), "overdue", 1, "had not notified oncall");
+    assert_eq!(tocsin.explain_at("Disk", 500), response);
 }
 
 #[test]
@@ -130,7 +133,7 @@ fn failed_requests_are_named_and_recorded() {
     tocsin.note(Report::Confirmations { alert, changed });
     tocsin.resolve("Disk", 0);
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "overdue", 1, "Alertmanager reported failed pagerduty requests");
+    assert_verdict(&response, "overdue", 1, "stderr has its failed pagerduty requests");
     assert_eq!(response["confirmations"][0]["requestsFailed"], true);
 }
 
@@ -144,7 +147,7 @@ fn each_current_state_has_its_verdict() {
             State::Muted(UpstreamMute::Silence("3f2c".into())),
             "silenced",
             1,
-            "(silence 3f2c) for oncall",
+            "For oncall (pagerduty), the alert is silenced (silence 3f2c)",
         ),
         (
             State::Muted(UpstreamMute::Inhibition(source.into())),
@@ -152,19 +155,14 @@ fn each_current_state_has_its_verdict() {
             1,
             "inhibited by Down",
         ),
-        (State::Muted(UpstreamMute::Time("nights".into())), "muted", 1, "is muted by nights"),
-        (State::NoIntegrations, "nobody", 1, "to the receiver oncall, which has no integrations."),
-        (
-            State::Unknown("clustering is off".into()),
-            "unknown",
-            3,
-            "anyone. The cause: clustering is off.",
-        ),
+        (State::Muted(UpstreamMute::Time("nights".into())), "muted", 1, "the time interval nights"),
+        (State::NoIntegrations, "nobody", 1, "leads to oncall, without integrations."),
+        (State::Unknown("clustering is off".into()), "unknown", 3, "anyone: clustering is off."),
         (
             State::Overdue { accepted_at: Timestamp::ZERO, deadline: at(450) },
             "overdue",
             1,
-            "before tocsin started, and",
+            "It is overdue.",
         ),
         (excluded, "overdue", 1, "not one of --delivery.pagers"),
     ] {
@@ -182,7 +180,7 @@ fn one_overdue_receiver_makes_the_verdict_partial() {
         &tocsin.explain("Disk"),
         "partial",
         0,
-        "has not notified oncall (pagerduty). Alertmanager notified chat",
+        "oncall (pagerduty). It is overdue. Alertmanager notified chat",
     );
     let ask = |name| tocsin.ask(&Question { receiver: Some(name), ..question("Disk") });
     assert_verdict(&ask("oncall"), "overdue", 1, "oncall");
@@ -195,7 +193,12 @@ fn a_misrouted_alert_is_not_notified_until_it_reaches_a_pager() {
     tocsin.run_until(at(490));
     notify(&mut tocsin, &alert, "chat", 30);
     set(&mut tocsin, &alert, "", State::Misrouted { accepted_at: at(0), deadline: at(450) });
-    assert_verdict(&tocsin.explain("Disk"), "misrouted", 1, "has no route to a pager");
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "misrouted",
+        1,
+        "No route leads this must-page alert to a pager.",
+    );
     tocsin.run_until(at(600));
     notify(&mut tocsin, &alert, "oncall", 590);
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, "notified oncall");
@@ -208,37 +211,15 @@ fn a_short_firing_is_never_confirmed_and_inherits_nothing() {
     set(&mut tocsin, &alert, "oncall", waiting());
     tocsin.run_until(at(20));
     tocsin.resolve("Disk", 0);
-    let text =
-        "after 20s, before the deadline. Alertmanager's log showed no notification to oncall";
+    let text = "The log shows no notification to oncall";
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
     assert_eq!(tocsin.explain("Disk")["verdict"]["label"], "NO PAGE SEEN");
-    let mut evidence = tocsin.evidence("Disk");
-    for (resolved_to, text) in [("chat", text), ("oncall", "shows only the resolve")] {
-        let (url, integration) = (destination("am").url, integration(resolved_to));
-        let resolve = UpstreamRecord {
-            at: at(20),
-            url,
-            integration,
-            firing: false,
-            new_alerts: None,
-            alerts: 1,
-            sent_resolves: Some(true),
-        };
-        evidence.past.upstream.notifications.push(resolve);
-        assert_verdict(&rendered(&evidence), "forwarded", 3, text);
-    }
 
     tocsin.run_until(at(40));
     let alert = forward(&mut tocsin, "Disk");
-    let stale = vec![of("oncall", State::Confirmed { at: at(15) })];
-    assert_verdict(&explain_with(&tocsin, stale), "forwarded", 3, "is not yet confirmed");
+    assert_verdict(&explain_with(&tocsin, Vec::new()), "forwarded", 3, "No notification by an");
     notify(&mut tocsin, &alert, "oncall", 15);
-    assert_verdict(
-        &tocsin.explain("Disk"),
-        "notified",
-        0,
-        "12:00:15 UTC, before this firing began.",
-    );
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "at 12:00:15 UTC.");
 }
 
 #[test]
@@ -257,7 +238,7 @@ fn an_unconfirmed_match_comes_before_a_newer_one() {
     forward(&mut tocsin, "Disk node=new");
     assert_eq!(tocsin.evidence("Disk").labels().get("node"), Some("new"));
     let sources = Sources { confirmations: Some(confirmer.states()), ..tocsin.sources() };
-    assert_eq!(gather(&sources, &question("Disk")).unwrap().labels().get("node"), None);
+    assert_eq!(gather(&sources.into(), &question("Disk")).unwrap().labels().get("node"), None);
 }
 
 #[test]
@@ -269,17 +250,17 @@ fn a_shadow_shows_both_sides() {
         ["Both", "Quiet", "Lost", "Other"].map(|name| forward(&mut tocsin, name));
     tocsin.run_until(at(20));
     notify(&mut tocsin, &both, "pager", 10);
-    assert_verdict(&tocsin.explain("Both"), "notified", 0, "tocsin would not have notified yet.");
+    assert_verdict(&tocsin.explain("Both"), "notified", 0, "pager is waiting for group_wait");
     tocsin.run_until(at(490));
     notify(&mut tocsin, &quiet, "pager", 30);
     notify(&mut tocsin, &other, "chat", 30);
     set(&mut tocsin, &lost, "pager", overdue());
-    let agreed = "By tocsin, pager would have been notified after 30s.";
+    let agreed = "Local routes: pager would have been notified after 30s";
     assert_verdict(&tocsin.explain("Both"), "notified", 0, agreed);
     assert_verdict(&tocsin.explain("Lost"), "overdue", 1, agreed);
-    let text = "UTC. tocsin would not have notified pager. The alert is silenced by ana";
+    let text = "UTC. Local routes: The alert is silenced by ana";
     assert_verdict(&tocsin.explain("Quiet"), "differs", 0, text);
-    let text = "tocsin would not have notified chat. pager would have been notified";
+    let text = "chat (pagerduty) at 12:00:30 UTC. Local routes: pager would have been notified";
     assert_verdict(&tocsin.explain("Other"), "differs", 0, text);
 }
 
@@ -307,7 +288,7 @@ fn a_clustered_shadow_does_not_take_a_peers_notification_for_its_own() {
     let key = LogKey { group_key: "{}:{}".into(), integration };
     tocsin.handle(Input::Delivery(DeliveryInput::PeerEntry { key, entry }));
     tocsin.run_until(at(60));
-    let text = "tocsin would not have notified pager. The alert is inhibited by Down.";
+    let text = "The alert is now inhibited by Down.";
     assert_verdict(&tocsin.explain("Disk"), "differs", 0, text);
     assert_eq!(tocsin.explain("Down")["verdict"]["kind"], "notified");
 }
@@ -318,8 +299,9 @@ fn an_alert_that_was_overdue_before_a_restart_has_no_times() {
     tocsin.run_until(at(10));
     let (accepted_at, deadline) = Default::default();
     set(&mut tocsin, &alert, "oncall", State::Overdue { accepted_at, deadline });
-    let text = "The deadline had passed before tocsin restarted.";
-    assert_verdict(&tocsin.explain("Disk"), "overdue", 1, text);
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "overdue", 1, "It is overdue.");
+    assert!(timeline(&response).contains(&"12:00:10 Still overdue at am".to_owned()));
 }
 
 #[test]
@@ -330,26 +312,6 @@ fn an_inhibitor_keeps_its_name_after_it_has_resolved() {
     tocsin.run_until(at(60));
     ["NodeDown", "Disk"].into_iter().for_each(|name| tocsin.resolve(name, 0));
     assert_verdict(&tocsin.explain("Disk"), "inhibited", 1, "inhibited by NodeDown");
-}
-
-/// Explains `Disk`, for an Alertmanager with this route.
-fn explain_under(tocsin: &Instance, route: &str) -> Value {
-    let config = format!("route: {route}\ntime_intervals: [{{name: office, time_intervals: []}}]");
-    let plan = Instance::new(&config).sources().rules.plan().cloned().unwrap();
-    let sources = Sources { alertmanager_plans: vec![plan], ..tocsin.sources() };
-    rendered(&gather(&sources, &question("Disk")).unwrap())
-}
-
-#[test]
-fn a_wait_has_the_age_of_the_last_read_and_the_date_of_a_later_deadline() {
-    let (mut tocsin, alert) = sidecar();
-    let tomorrow = State::Waiting { accepted_at: at(0), deadline: at(13 * 3600) };
-    set(&mut tocsin, &alert, "oncall", tomorrow);
-    tocsin.run_until(at(40));
-    let sources = Sources { logs_read_at: Some(at(12)), ..tocsin.sources() };
-    let response = rendered(&gather(&sources, &question("Disk")).unwrap());
-    let text = "yet, as of the last read 28s ago. The deadline is 2026-01-07 01:00:00 UTC.";
-    assert_verdict(&response, "pending", 3, text);
 }
 
 /// Logs a notification of `[firing, resolved]` alerts to `pager`.
@@ -381,19 +343,6 @@ fn a_logged_resolve_was_sent_only_with_send_resolved() {
 }
 
 #[test]
-fn other_alerts_of_the_group_explain_a_repeat() {
-    let mut tocsin = Instance::with(None, Some(&["am"]));
-    let load = forward(&mut tocsin, "Load");
-    log(&mut tocsin, 30, [&[&load], &[]], true);
-    tocsin.run_until(at(90));
-    let disk = forward(&mut tocsin, "Disk");
-    log(&mut tocsin, 330, [&[&load, &disk], &[]], true);
-    log(&mut tocsin, 630, [&[&disk], &[&load]], true);
-    let response = explain_under(&tocsin, "{receiver: pager}");
-    assert_verdict(&response, "notified", 0, "12:10:30 UTC: other alerts of its group resolved.");
-}
-
-#[test]
 fn a_search_tells_an_unconfirmed_alert_from_none_and_accepts_several_outcomes() {
     let (mut tocsin, alert) = sidecar();
     let search = |tocsin: &Instance, outcome: Option<&str>| {
@@ -416,86 +365,8 @@ fn a_muted_pager_comes_before_a_message_to_chat() {
     notify(&mut tocsin, &alert, "chat", 30);
     set(&mut tocsin, &alert, "oncall", State::Muted(UpstreamMute::Time("nights".into())));
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "notified", 0, "for oncall (pagerduty). Alertmanager notified chat");
+    assert_verdict(&response, "notified", 0, "nights. Alertmanager notified chat");
     assert_eq!(response["verdict"]["label"], "PARTIAL");
-}
-
-#[test]
-fn a_waiting_pager_comes_before_a_message_to_chat() {
-    let (mut tocsin, alert) = sidecar();
-    tocsin.run_until(at(60));
-    notify(&mut tocsin, &alert, "chat", 30);
-    set(&mut tocsin, &alert, "oncall", waiting());
-    for (pagers, label, start) in [
-        ("oncall/.*", "PARTIAL", "Alertmanager has not notified oncall"),
-        (".*", "NOTIFIED", "Alertmanager notified chat"),
-    ] {
-        let mut evidence = tocsin.evidence("Disk");
-        evidence.following.pagers = super::report::named_pagers(pagers);
-        let verdict = rendered(&evidence)["verdict"].take();
-        assert_eq!(verdict["label"], label);
-        assert!(verdict["text"].as_str().unwrap().starts_with(start), "{verdict:#}");
-    }
-}
-
-#[test]
-fn a_must_page_alert_that_has_reached_only_chat_is_partial() {
-    let (mut tocsin, alert) = sidecar();
-    tocsin.run_until(at(60));
-    notify(&mut tocsin, &alert, "chat", 30);
-    let changed = vec![Confirmation::new(destination("am").url, Subject::Pager, waiting())];
-    tocsin.note(Report::Confirmations { alert, changed });
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.following.pagers = super::report::named_pagers("oncall/.*");
-    assert_eq!(rendered(&evidence)["verdict"]["label"], "PARTIAL");
-}
-
-#[test]
-fn flapping_explains_repeated_pages() {
-    let mut tocsin = Instance::with(None, Some(&["am"]));
-    for start in [0, 600, 1200] {
-        tocsin.run_until(at(start));
-        let disk = forward(&mut tocsin, "Disk");
-        log(&mut tocsin, start + 30, [&[&disk], &[]], true);
-        tocsin.run_until(at(start + 60));
-        tocsin.resolve("Disk", start);
-    }
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "is flapping: 2 recent firings paged");
-}
-
-#[test]
-fn the_timeline_names_a_mute_and_does_not_guess_at_repeats() {
-    let (mut tocsin, alert) = sidecar();
-    set(&mut tocsin, &alert, "pager", State::Muted(UpstreamMute::Time("office".into())));
-    for second in [100, 700, 760, 1000] {
-        tocsin.run_until(at(second));
-        notify(&mut tocsin, &alert, "pager", second);
-    }
-    let route =
-        "{receiver: pager, repeat_interval: 10m, routes: [{active_time_intervals: [office]}]}";
-    let response = explain_under(&tocsin, route);
-    assert!(response["events"].to_string().contains("muted outside of office"), "{response:#}");
-    let events = response["events"].as_array().unwrap().iter().rev();
-    let reasons = events.filter_map(|event| event["detail"].as_str()?.split_once("read from am; "));
-    let reasons = Vec::from_iter(reasons.filter_map(|(_, why)| why.split([':', ',']).next()));
-    assert_eq!(reasons, ["first notification"]);
-}
-
-#[test]
-fn a_firing_that_alertmanager_takes_for_a_repeat_says_so() {
-    let (mut tocsin, alert) = sidecar();
-    tocsin.run_until(at(30));
-    notify(&mut tocsin, &alert, "oncall", 30);
-    tocsin.resolve("Disk", 0);
-    tocsin.run_until(at(900));
-    let alert = forward(&mut tocsin, "Disk");
-    set(&mut tocsin, &alert, "oncall", overdue());
-    assert_verdict(
-        &tocsin.explain("Disk"),
-        "overdue",
-        1,
-        "never sent the previous firing's resolve.",
-    );
 }
 
 #[test]
@@ -514,12 +385,12 @@ fn a_storm_that_arrived_in_two_pushes_is_one_missed_page() {
 }
 
 #[test]
-fn a_firing_between_two_reads_says_how_short_it_was() {
+fn a_firing_between_two_reads_has_no_page_seen() {
     let (mut tocsin, _) = sidecar();
     tocsin.run_until(at(5));
     tocsin.resolve("Disk", 0);
     let response = explain_with(&tocsin, Vec::new());
-    assert_verdict(&response, "forwarded", 3, "The alert ended after 5s, and no notification");
+    assert_verdict(&response, "forwarded", 3, "No notification by an Alertmanager");
     assert_eq!(response["verdict"]["label"], "NO PAGE SEEN");
 }
 
@@ -532,25 +403,10 @@ fn a_downtime_is_blamed_on_neither_the_rule_engine_nor_its_clock() {
     tocsin.push("Blip", at(20), at(60));
     tocsin.run_until(at(2000));
     let blip = tocsin.explain("Blip");
-    assert_verdict(&blip, "unknown", 3, "The alert ended while tocsin was down");
+    assert_verdict(&blip, "unknown", 3, "tocsin stopped at");
     assert!(!blip.to_string().contains("clock"), "{blip:#}");
     let disk = tocsin.explain("Disk");
     assert!(!disk["events"].to_string().contains("did not resend"), "{disk:#}");
-}
-
-#[test]
-fn a_resend_after_a_downtime_is_not_a_delay() {
-    let mut tocsin = Instance::with(None, Some(&["am"]));
-    for _ in 0..2 {
-        let Accepted { id, sequence, change, .. } =
-            tocsin.push("Disk", at(0), tocsin.now + Duration::from_mins(4));
-        let outcomes =
-            vec![ForwardOutcome { id, sequence, change, outcome: ChangeOutcome::Delivered }];
-        tocsin.handle(Input::Outcomes { destination: destination("am"), outcomes, notifies: true });
-        tocsin.restart(Duration::from_secs(400));
-    }
-    let events = tocsin.explain("Disk")["events"].to_string();
-    assert!(events.contains("Accepted again") && !events.contains("after tocsin rec"), "{events}");
 }
 
 fn facts_at_oncall(stage: PageStage, evidence: PageEvidence) -> FiringFacts {
@@ -570,17 +426,50 @@ fn the_backups_page_says_that_the_pager_probably_got_the_alert() {
 }
 
 #[test]
-fn a_silenced_outcome_adds_only_the_author_and_the_comment() {
+fn a_silence_at_a_pager_has_its_author_and_its_comment() {
     let (mut tocsin, alert) = sidecar();
     let mute = UpstreamMute::Silence("3f2c".into());
     set(&mut tocsin, &alert, "oncall", State::Muted(mute.clone()));
     let mut evidence = tocsin.evidence("Disk");
-    evidence.facts = Some(facts_at_oncall(PageStage::Muted(mute), PageEvidence::NotSent).into());
+    evidence.firing.facts =
+        Some(facts_at_oncall(PageStage::Muted(mute), PageEvidence::NotSent).into());
     let (created_by, comment) = ("ana".to_owned(), "disk swap".to_owned());
     let silence = Silence { id: "3f2c".into(), created_by, comment, ..Silence::default() };
-    evidence.silences.push(silence.into());
-    let details = &rendered(&evidence)["verdict"]["details"];
-    assert_eq!(*details, json!(["ana created the silence: disk swap."]));
+    evidence.silences.push((None, silence.into()));
+    assert_verdict(&rendered(&evidence), "silenced", 1, "by ana (silence 3f2c: disk swap).");
+}
+
+#[test]
+fn a_pager_that_waits_beside_a_notified_chat_is_partial() {
+    let (mut tocsin, alert) = sidecar();
+    tocsin.run_until(at(60));
+    notify(&mut tocsin, &alert, "chat", 30);
+    set(&mut tocsin, &alert, "oncall", waiting());
+    let mut evidence = tocsin.evidence("Disk");
+    assert_eq!(rendered(&evidence)["verdict"]["label"], "NOTIFIED");
+
+    evidence.firing.facts = Some(facts_at_oncall(PageStage::Flushed, PageEvidence::NotSent).into());
+    let verdict = rendered(&evidence)["verdict"].take();
+    assert_eq!([&verdict["label"], &verdict["answer"]["name"]], ["PARTIAL", "Waiting"]);
+}
+
+#[test]
+fn a_page_is_late_only_from_the_end_of_its_last_mute() {
+    for (is_silenced, name) in [(true, "Paged"), (false, "Paged 6m late")] {
+        let (mut tocsin, alert) = sidecar();
+        let silenced = State::Muted(UpstreamMute::Silence("3f2c".into()));
+        set(&mut tocsin, &alert, "oncall", if is_silenced { silenced } else { waiting() });
+        tocsin.run_until(at(360));
+        set(&mut tocsin, &alert, "oncall", waiting());
+        tocsin.run_until(at(370));
+        notify(&mut tocsin, &alert, "oncall", 370);
+
+        let mut facts = facts_at_oncall(PageStage::Flushed, PageEvidence::Logged);
+        facts.pagers[0].obstacle = Some(Obstacle::Outage);
+        let mut evidence = tocsin.evidence("Disk");
+        evidence.firing.facts = Some(facts.into());
+        assert_eq!(rendered(&evidence)["verdict"]["answer"]["name"], name);
+    }
 }
 
 #[test]
@@ -589,10 +478,11 @@ fn the_facts_decide_whether_an_overdue_alert_may_have_arrived() {
     let changed = vec![Confirmation { by_counters: true, ..of("oncall", overdue()) }];
     tocsin.note(Report::Confirmations { alert, changed });
     let mut evidence = tocsin.evidence("Disk");
-    for (is_certain, exit_code) in [(true, 1), (false, 3)] {
+    for is_certain in [true, false] {
         let stage = PageStage::Overdue { is_certain, has_failures: true };
-        evidence.facts = Some(facts_at_oncall(stage, PageEvidence::NotSent).into());
-        assert_verdict(&rendered(&evidence), "overdue", exit_code, "oncall");
+        evidence.firing.facts = Some(facts_at_oncall(stage, PageEvidence::NotSent).into());
+        let verdict = rendered(&evidence)["verdict"].take();
+        assert_eq!((&verdict["kind"], &verdict["known"]), (&json!("overdue"), &json!(is_certain)));
     }
 }
 
@@ -609,7 +499,7 @@ fn a_question_about_a_pager_gets_the_outcome_there() {
         (AtBackup::Absent, json!(["missed", "paged", null, null])),
         (paged, json!(["backup_paged", "paged", "backup_paged", null])),
     ] {
-        evidence.facts = Some(FiringFacts { backup, ..facts.clone() }.into());
+        evidence.firing.facts = Some(FiringFacts { backup, ..facts.clone() }.into());
         let outcomes = ["oncall", "db", "sms", "chat"].map(|name| {
             evidence.receiver = Some(name.to_owned());
             rendered(&evidence)["verdict"]["pageOutcome"].take()

@@ -26,25 +26,25 @@ fn assert_views(state: Confirmation, [firing, text]: [&str; 2], ended: &str, got
 #[test]
 fn no_failure_seen_is_not_notified() {
     let state = of("oncall", State::NoFailureSeen { accepted_at: at(0), deadline: at(0) });
-    let firing = ["NO FAILURE SEEN", "cannot see whether the alert arrived"];
+    let firing = ["NO FAILURE SEEN", "cannot confirm a notification to oncall"];
     assert_views(state, firing, "NO FAILURE SEEN", "unknown");
 }
 
 #[test]
 fn a_short_firing_without_the_log_is_not_called_lost() {
-    let firing = ["PENDING", "cannot see whether it has notified oncall"];
+    let firing = ["PENDING", "cannot confirm a notification to oncall"];
     assert_views(of("oncall", waiting()), firing, "UNCONFIRMED", "unknown");
 }
 
 #[test]
 fn a_short_firing_at_a_failing_pager_reached_no_one() {
     let state = Confirmation { requests_failed: true, ..of("oncall", waiting()) };
-    assert_views(state, ["PENDING", "is failing to notify oncall"], "NO PAGE SEEN", "no_one");
+    assert_views(state, ["PENDING", "its failed pagerduty requests"], "NO PAGE SEEN", "no_one");
 }
 
 #[test]
 fn a_miss_by_the_counters_alone_is_uncertain() {
-    assert_views(of("oncall", overdue()), ["OVERDUE", "may have missed"], "OVERDUE", "unknown");
+    assert_views(of("oncall", overdue()), ["OVERDUE", "It is overdue"], "OVERDUE", "unknown");
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn what_an_older_release_counted_decides_for_a_waiting_alert() {
 }
 
 #[test]
-fn an_overdue_alert_shows_the_end_of_its_mute_and_only_one_deadline() {
+fn an_overdue_alert_shows_the_end_of_its_mute() {
     let (mut tocsin, alert) = sidecar();
     set(&mut tocsin, &alert, "chat", waiting());
     let muted = State::Muted(UpstreamMute::Time("night".into()));
@@ -78,7 +78,6 @@ fn an_overdue_alert_shows_the_end_of_its_mute_and_only_one_deadline() {
     tocsin.resolve("Disk", 0);
     let text = tocsin.explain("Disk").to_string();
     assert_eq!(text.matches("Not listed as muted").count(), 1, "{text}");
-    assert!(!text.contains("before the deadline"), "{text}");
 }
 
 #[test]
@@ -95,17 +94,12 @@ fn a_failed_read_after_a_restart_does_not_cast_doubt_on_a_page() {
 #[test]
 fn a_silence_after_a_success_is_not_called_unnotified() {
     let silenced = of("oncall", State::Muted(UpstreamMute::Silence("id".into())));
-    assert_views(
-        silenced,
-        ["SILENCED", "may have been sent before"],
-        "SILENCED",
-        "no_failure_seen",
-    );
+    assert_views(silenced, ["SILENCED", "is silenced (silence id)"], "SILENCED", "no_failure_seen");
 }
 
 #[test]
 fn a_repaired_route_is_no_failed_request() {
     let carried_over = State::Overdue { accepted_at: at(0), deadline: Default::default() };
     let state = of("oncall", carried_over);
-    assert_views(state, ["OVERDUE", "on an earlier route"], "OVERDUE", "unknown");
+    assert_views(state, ["OVERDUE", "It is overdue"], "OVERDUE", "unknown");
 }

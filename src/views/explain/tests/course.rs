@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::instance::{Instance, Reply, assert_verdict, at, question, rendered, timeline};
 use crate::history::Search;
+use crate::views::explain::{Sources, gather};
 
 const PAGER: &str = "route: {receiver: pager}";
 
@@ -13,18 +14,10 @@ fn a_resolve_is_pending_until_it_is_sent() {
     tocsin.fire("Disk");
     tocsin.run_until(at(60));
     tocsin.resolve("Disk", 0);
-    let text = "The resolve to pager is waiting for group_interval (5m).";
+    let text = "No resolve to pager is recorded yet.";
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
-    tocsin.restart(Duration::from_mins(10));
-    assert_verdict(
-        &tocsin.explain_at("Disk", 600),
-        "notified",
-        0,
-        "No resolve to pager is recorded",
-    );
-    tocsin.resolve("Disk", 0);
     tocsin.run_until(at(3600));
-    assert_eq!(tocsin.explain("Disk")["verdict"]["text"], "pager was notified after 30s.");
+    assert_eq!(tocsin.explain("Disk")["paths"][0]["text"], "pager was notified after 30s.");
 }
 
 #[test]
@@ -45,11 +38,10 @@ fn a_failure_stops_counting_when_a_reload_moves_the_alert() {
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     tocsin.fire("Disk");
     tocsin.run_until(at(60));
+    assert_verdict(&tocsin.explain("Disk"), "failed", 1, "pager/webhook[0] failed: 400.");
     tocsin.reload("route: {receiver: quiet}");
     tocsin.run_until(at(120));
-    let text = "Before a reload changed the routing: pager/webhook[0] failed: 400.";
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
-    assert_verdict(&tocsin.explain_at("Disk", 59), "failed", 1, "pager/webhook[0] failed: 400.");
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "quiet was notified");
 }
 
 #[test]
@@ -60,15 +52,10 @@ fn a_silence_that_delays_a_notification_is_shown_with_its_own_times() {
     tocsin.silence("Disk", Duration::from_mins(1));
     tocsin.run_until(at(400));
     let response = tocsin.explain("Disk");
-    assert_verdict(
-        &response,
-        "notified",
-        0,
-        "after 5m30s. Before that, the alert was silenced by ana",
-    );
+    assert_verdict(&response, "notified", 0, "pager was notified after 5m30s.");
     let expected = [
         "12:00:10 Silence by ana started",
-        "12:00:30 Silenced by ana",
+        "12:00:30 Silenced by ana for pager",
         "12:01:10 Silence by ana ended",
         "12:05:30 Notified pager",
     ];
@@ -84,7 +71,7 @@ fn a_receiver_that_is_muted_alone_is_named() {
     );
     tocsin.fire("Disk");
     tocsin.run_until(at(60));
-    let text = "quiet was not notified: the alert was muted by always.";
+    let text = "The alert is muted by always, so quiet is not notified.";
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
 }
 
@@ -105,8 +92,8 @@ fn a_request_without_a_response_may_have_arrived() {
 fn a_failed_reload_is_noted() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.fire("Disk");
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.config.has_failed_reload = true;
+    let sources = Sources { has_failed_reload: true, ..tocsin.sources() };
+    let evidence = gather(&sources.into(), &question("Disk")).unwrap();
     assert!(
         rendered(&evidence)["notes"][0].as_str().unwrap().starts_with("The last reload failed")
     );
@@ -118,7 +105,8 @@ fn an_alert_that_expired_during_downtime_is_not_promised_a_resolve() {
     tocsin.push_rule("Disk", at(0), at(60));
     tocsin.restart(Duration::from_mins(2));
     let response = tocsin.explain("Disk");
-    assert!(response["next"][0]["text"].as_str().unwrap().starts_with("Drop the"), "{response:#}");
+    assert_verdict(&response, "resolved", 1, "Unless it is resent, it ends at");
+    assert_eq!(response["next"], serde_json::json!([]));
 }
 
 #[test]
@@ -126,7 +114,7 @@ fn an_alert_that_is_older_than_the_history_may_have_been_notified() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.silence("Disk", Duration::from_hours(1));
     tocsin.push("Disk", at(0) - Duration::from_mins(5), at(600));
-    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "already firing when it began");
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "it begins after the alert's startsAt");
 }
 
 #[test]
@@ -141,7 +129,7 @@ fn a_receiver_that_the_alert_did_not_last_for_is_named() {
         &tocsin.explain("Disk"),
         "notified",
         0,
-        "ended before pager was notified: pager was waiting for group_wait (5m).",
+        "ended within group_wait (5m), so pager was not notified.",
     );
 }
 
@@ -167,6 +155,6 @@ fn a_notified_alert_that_expired_during_downtime_says_so() {
     tocsin.push_rule("Disk", at(0), at(90));
     tocsin.run_until(at(60));
     tocsin.restart(Duration::from_mins(1));
-    let text = "has not been resent since tocsin was down. It counts as firing until 12:17:00 UTC.";
+    let text = "timed out while tocsin was down. Unless it is resent, it ends at 12:17:00 UTC.";
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
 }

@@ -24,15 +24,14 @@ fn to_backup(tocsin: &Instance) -> Value {
 #[test]
 fn the_backup_receiver_is_pending_until_the_rule_is_due() {
     let mut tocsin = fired("pager", Unacknowledged);
-    let text = "from pager to quiet (when unacknowledged for 2m): that is due at 12:02:30 UTC.";
+    let text = "from pager to quiet (when unacknowledged for 2m).";
     assert_verdict(&to_backup(&tocsin), "pending", 1, text);
+    assert_eq!(to_backup(&tocsin)["next"][0]["at"], at(150).to_rfc3339_millis());
     tocsin.run_until(at(200));
     let response = to_backup(&tocsin);
     assert_verdict(&response, "notified", 0, "quiet was notified by escalation after 2m30s.");
     assert_eq!(response["verdict"]["decidedBy"], "escalation from pager");
     assert_eq!(response["verdict"]["file"], "tocsin.yml");
-    tocsin.resolve("Disk", 0);
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "No resolve is sent to quiet");
 }
 
 #[test]
@@ -42,10 +41,8 @@ fn an_acknowledgement_that_stops_an_escalation_is_named() {
     tocsin.run_until(at(400));
     let text = "to quiet (when unacknowledged for 2m): ana acknowledged it.";
     assert_verdict(&to_backup(&tocsin), "nobody", 1, text);
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "ends at 2026-01-06 12:11:00 UTC.");
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "until 2026-01-06 12:11:00 UTC.");
     tocsin.run_until(at(1200));
-    assert_verdict(&tocsin.explain_at("Disk", 400), "notified", 0, text);
     let expected = [
         "12:01:00 Acknowledged by ana",
         "12:11:00 Acknowledgement by ana ended",
@@ -57,18 +54,19 @@ fn an_acknowledgement_that_stops_an_escalation_is_named() {
 
 #[test]
 fn an_undelivered_rule_says_why_it_does_not_apply() {
-    assert_verdict(&to_backup(&fired("pager", Undelivered)), "nobody", 1, ": pager was notified.");
-    let text = "void has no integrations that could fail.";
-    assert_verdict(&fired("void", Undelivered).explain("Disk"), "nobody", 1, text);
+    for from in ["pager", "void"] {
+        let text = format!("no message to {from} is undelivered.");
+        assert_verdict(&to_backup(&fired(from, Undelivered)), "nobody", 1, &text);
+    }
 
     let mut tocsin = Instance::with(None, None);
     tocsin.escalate("both", Undelivered);
     tocsin.replies.insert(("both", 1), Reply::BadRequest);
     tocsin.fire("Disk");
     tocsin.run_until(at(60));
-    assert_verdict(&to_backup(&tocsin), "pending", 1, "that is due at 12:02:30 UTC.");
+    assert_verdict(&to_backup(&tocsin), "pending", 1, "(when undelivered for 2m).");
     tocsin.resolve("Disk", 0);
-    assert_verdict(&to_backup(&tocsin), "nobody", 1, ": it ended first.");
+    assert_verdict(&to_backup(&tocsin), "nobody", 1, "has not escalated");
 }
 
 #[test]
@@ -115,7 +113,7 @@ fn an_escalation_is_not_due_when_its_acknowledgement_has_just_ended() {
     tocsin.acknowledge("Disk", Duration::from_mins(2));
     tocsin.run_until(at(200));
     let response = tocsin.ask(&Question { receiver: Some("quiet"), ..question("Disk") });
-    assert_verdict(&response, "pending", 1, "that is not due yet");
+    assert_verdict(&response, "pending", 1, "has not escalated");
     // The next flush pages again and restarts the clock.
     tocsin.run_until(at(1000));
     let pages = tocsin.pages.iter().map(|page| (&*page.receiver, page.at));
@@ -123,7 +121,7 @@ fn an_escalation_is_not_due_when_its_acknowledgement_has_just_ended() {
 }
 
 #[test]
-fn a_truncated_message_is_not_called_a_notification() {
+fn a_truncated_message_does_not_escalate() {
     let mut tocsin = Instance::new("route: {receiver: pager}");
     tocsin.escalate("pager", Undelivered);
     tocsin.replies.insert(("pager", 0), Reply::FirstAlertOnly);
@@ -131,5 +129,5 @@ fn a_truncated_message_is_not_called_a_notification() {
     tocsin.fire("B");
     tocsin.run_until(at(400));
     let response = tocsin.ask(&Question { receiver: Some("quiet"), ..question("B") });
-    assert_verdict(&response, "nobody", 1, "pager accepted a truncated message without this alert");
+    assert_verdict(&response, "nobody", 1, "no message to pager is undelivered");
 }

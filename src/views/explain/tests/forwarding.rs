@@ -1,24 +1,20 @@
 //! The verdicts of an instance that forwards to Alertmanagers.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-
-use smol_str::SmolStr;
 
 use super::instance::{
     Instance, Reply, assert_verdict, at, destination, labels, question, rendered, timeline,
 };
 use crate::api::v1::testing;
 use crate::daemon::UpstreamStatus;
-use crate::engine::{DeliveryInput, EntryDefinition, Input, Options, Pagers, Report};
+use crate::engine::{DeliveryInput, Input, Options, Pagers, Report};
 use crate::history::Search;
 use crate::model::{
     Accepted, Alert, AlertStatus, Change, ChangeOutcome, Destination, ForwardOutcome, LabelSet,
-    MatchType, NameValidation, Silence, SilenceMatcher, Suppression, Timestamp,
+    MatchType, Silence, SilenceMatcher, Suppression, Timestamp,
 };
 use crate::views::explain::Question;
-use crate::views::explain::evidence::Mode;
 
 fn sidecar(hosts: &[&str]) -> Instance {
     Instance::with(None, Some(hosts))
@@ -55,12 +51,11 @@ fn an_unreachable_alertmanager_may_have_the_alert_from_prometheus() {
     let state = tocsin.fire("Disk");
     report(&mut tocsin, "picky", &state, ChangeOutcome::Suppressed(Suppression::Relabel));
     let text =
-        "down has not accepted the alert from tocsin: connection refused. Prometheus may have";
+        "down has not accepted the alert from tocsin: connection refused. If its sender also";
     assert_verdict(&tocsin.explain("Disk"), "unknown", 3, text);
     tocsin.run_until(at(9));
     tocsin.resolve("Disk", 0);
-    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "unless Prometheus sent");
-    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "from tocsin: connection refused.");
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "If its sender also pushes");
 }
 
 /// For each firing that was not forwarded, newest first: whether the history lists it as waiting.
@@ -97,7 +92,7 @@ fn a_longer_firing_still_waits_after_its_end() {
     assert_eq!(response["verdict"]["label"], "WAITING");
 }
 
-/// A frozen Alertmanager pages for the timed-out request when it resumes.
+/// A frozen Alertmanager pages for the timed-out request when it resumes, so the exit code is 3.
 #[test]
 fn a_firing_that_was_never_accepted_may_still_have_paged() {
     let mut tocsin = Instance::without_late_delivery(None, &["frozen"]);
@@ -108,7 +103,7 @@ fn a_firing_that_was_never_accepted_may_still_have_paged() {
         &tocsin.explain("Export"),
         "unknown",
         3,
-        "a request that tocsin had given up on",
+        "No Alertmanager accepted the alert from tocsin.",
     );
 }
 
@@ -127,24 +122,18 @@ fn acceptances(tocsin: &Instance) -> Vec<String> {
 }
 
 #[test]
-fn a_replacement_alertmanager_is_no_delay_and_many_share_one_line() {
-    let mut tocsin = sidecar(&["am", "down"]);
+fn many_replacements_of_an_alertmanager_share_one_line() {
+    let mut tocsin = sidecar(&["am"]);
     let state = tocsin.fire("Disk");
-    let (url, error) = (destination("down").url, Some("connection refused".into()));
-    tocsin.note(Report::Outage { url, error, at: at(0) });
     accept(&mut tocsin, 10, "am", &state);
-    accept(&mut tocsin, 120, "down", &state);
-    accept(&mut tocsin, 600, "pod1", &state);
-    let first = "Sent to am: Accepted 10s after tocsin received it";
-    let late = "Sent to down: Accepted 2m after tocsin received it";
-    assert_eq!(acceptances(&tocsin), [first, late, "Sent to pod1: Accepted"]);
-
     // The history reads only the newest 200.
-    for pod in 2..=250 {
+    for pod in 1..=250 {
         accept(&mut tocsin, pod * 600, &format!("pod{pod}"), &state);
     }
-    let last = "Sent to pod250: Accepted; earlier resends not shown: 250";
-    assert_eq!(acceptances(&tocsin), [first, last]);
+
+    let lines = acceptances(&tocsin);
+    let last = "Sent to pod250: Accepted; earlier resends not shown: 242";
+    assert_eq!((lines.len(), &*lines[0], &*lines[8]), (9, "Sent to am: Accepted", last));
 }
 
 /// Pushes an alert without `endsAt`.
@@ -263,7 +252,7 @@ fn a_local_decision_says_nothing_about_the_alertmanagers() {
         &tocsin.explain("Disk"),
         "forwarded",
         3,
-        "has not notified. The alert is silenced",
+        "accepted the alert. Local routes: The alert is silenced",
     );
     let other = tocsin.ask(&Question { receiver: Some("both"), ..question("Disk") });
     assert_verdict(&other, "forwarded", 3, "is routed to pager, not to both.");
@@ -282,15 +271,14 @@ fn a_local_route_that_discards_an_alert_does_not_hide_its_forwarding() {
     let mut tocsin = with_local_route("void");
     tocsin.fire("Disk");
     let response = tocsin.explain("Disk");
-    let text = "am has not accepted the alert from tocsin: refused. tocsin itself has not \
-                notified. The receiver void has no integrations.";
+    let text = "from tocsin: refused. Local routes: The receiver void has no integrations.";
     assert_verdict(&response, "unknown", 3, text);
     assert_eq!(response["verdict"]["label"], "WAITING");
 
     tocsin.run_until(at(20));
     tocsin.resolve("Disk", 0);
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "unknown", 3, "ended before an Alertmanager accepted it from tocsin");
+    assert_verdict(&response, "unknown", 3, "No Alertmanager accepted the alert from tocsin.");
     assert_eq!(response["verdict"]["label"], "NOT FORWARDED");
 }
 
@@ -303,7 +291,12 @@ fn a_local_notification_is_followed_by_what_became_of_forwarding() {
 
     tocsin.run_until(at(40));
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "notified", 0, &format!("pager was notified after 30s. {pending}"));
+    assert_verdict(
+        &response,
+        "notified",
+        0,
+        &format!("{pending} Local routes: pager was notified"),
+    );
     assert_eq!(response["verdict"]["text"].to_string().matches(pending).count(), 1);
 
     report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
@@ -312,9 +305,9 @@ fn a_local_notification_is_followed_by_what_became_of_forwarding() {
         &tocsin.explain("Disk"),
         "notified",
         0,
-        "after 30s. http://am accepted the alert",
+        "Forwarding: http://am accepted the alert",
     );
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "The Alertmanagers ignore that");
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "but not Alertmanager");
 }
 
 #[test]
@@ -323,10 +316,22 @@ fn an_alert_that_ends_early_has_missed_both_paths() {
     tocsin.fire("Blip");
     tocsin.run_until(at(9));
     tocsin.resolve("Blip", 0);
-    let text = "before an Alertmanager accepted it or tocsin sent a notification";
+    let text = "accepted the alert from tocsin. Local routes: The alert ended within group_wait";
     assert_verdict(&tocsin.explain("Blip"), "unknown", 3, text);
-    let text = "from tocsin yet, and tocsin had not sent a notification";
-    assert_verdict(&tocsin.explain_at("Blip", 5), "unknown", 3, text);
+}
+
+#[test]
+fn an_accepted_alert_that_is_too_short_for_a_local_route_is_forwarded() {
+    let mut tocsin = with_local_route("pager");
+    let state = tocsin.fire("Blip");
+    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
+    tocsin.run_until(at(9));
+    let state = tocsin.push("Blip", at(0), at(9));
+    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
+
+    let text = "An Alertmanager accepted it. Forwarding: http://am accepted the alert. Local routes: \
+                The alert ended within group_wait (30s), so pager was not notified.";
+    assert_eq!(tocsin.explain("Blip")["verdict"]["text"], text);
 }
 
 #[test]
@@ -349,30 +354,18 @@ fn a_silence_upstream_decides_only_if_it_held_everywhere_from_the_start() {
         evidence.add_upstream_silences(vec![(destination("am").url, silences)]);
         let statuses =
             vec![UpstreamStatus { url: destination("am").url, status, receivers: vec![] }];
-        evidence.add_upstream_statuses(statuses, &tocsin.sources().live);
+        evidence.statuses = statuses;
         rendered(&evidence)
     };
     assert_verdict(
         &explain(&["am"], Some(5)),
         "silenced",
         1,
-        "silenced by bob at am (silence 3f2c).",
+        "silenced there by bob (silence 3f2c).",
     );
     assert_verdict(&explain(&["am"], Some(15)), "forwarded", 3, "At am it is now silenced by bob");
     assert_verdict(&explain(&["am", "dead"], Some(5)), "forwarded", 3, "and http://dead accepted");
     assert_verdict(&explain(&["am"], None), "forwarded", 3, "it is now inhibited by Down.");
-}
-
-#[test]
-fn a_stranded_alert_names_the_failing_alertmanager() {
-    let mut tocsin = sidecar(&["am"]);
-    tocsin.forwarding_errors.insert(destination("am").url.to_string(), "connection refused".into());
-    tocsin.fire("Disk");
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.config.routing.mode = Mode::Backup;
-    evidence.current.as_mut().unwrap().is_covered = false;
-    let text = "Forwarding to am fails: connection refused.";
-    assert_verdict(&rendered(&evidence), "unknown", 3, text);
 }
 
 #[test]
@@ -387,7 +380,7 @@ fn an_alertmanager_that_lacks_the_alert_or_its_resolve_is_named() {
     tocsin.run_until(at(9));
     let state = tocsin.push("Disk", at(0), at(9));
     report(&mut tocsin, "up", &state, ChangeOutcome::Delivered);
-    let text = "sent. down has not accepted the resolve from tocsin: refused.";
+    let text = "down has not accepted the resolve from tocsin: refused.";
     assert_verdict(&tocsin.explain("Disk"), "forwarded", 3, text);
 }
 
@@ -406,33 +399,25 @@ fn a_silence_upstream_after_the_arrival_is_late_even_if_the_start_is_later() {
     let mut evidence = tocsin.evidence("Disk");
     evidence.add_upstream_silences(vec![(destination("am").url, vec![disk_silence(60)])]);
     let statuses = vec![UpstreamStatus { url: destination("am").url, status, receivers: vec![] }];
-    evidence.add_upstream_statuses(statuses, &tocsin.sources().live);
+    evidence.statuses = statuses;
     assert_verdict(&rendered(&evidence), "forwarded", 3, "it is now silenced by bob");
 }
 
 #[test]
 fn a_failure_of_the_backup_stays_in_the_verdict_after_an_alertmanager_accepts() {
-    let mut tocsin = Instance::with(Some("route: {receiver: pager}"), Some(&["am"]));
+    let mut tocsin = backup(&["am"]);
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     let state = tocsin.fire("Disk");
-    tocsin.run_until(at(40));
+    tocsin.run_until(at(200));
     report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.config.routing.mode = Mode::Backup;
-    evidence.current.as_mut().unwrap().is_covered = true;
-    let response = rendered(&evidence);
-    assert_verdict(
-        &response,
-        "forwarded",
-        3,
-        "The backup has not been paged. pager/webhook[0] failed",
-    );
+
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "forwarded", 3, "Backup: pager/webhook[0] failed");
     assert_eq!(response["routes"][0]["fallback"], true);
-    assert_eq!(response["events"][0]["detail"], "Accepted 40s after tocsin received it");
 }
 
 #[test]
-fn the_fallback_names_its_timer_and_its_trigger() {
+fn the_backup_names_fallback_on() {
     let mut tocsin = sidecar(&["am"]);
     let options = Options {
         fallback_after: Some(Duration::from_mins(2)),
@@ -445,32 +430,21 @@ fn the_fallback_names_its_timer_and_its_trigger() {
     tocsin.run_until(at(5));
     tocsin.resolve("Blip", 0);
     let response = tocsin.explain("Blip");
-    assert_verdict(&response, "unknown", 3, "waiting for --delivery.fallback-after (2m).");
+    assert_verdict(&response, "unknown", 3, "Backup: pager was not paged.");
     assert!(response["verdict"]["decidedBy"].is_null());
-    let text =
-        "the backup had not been paged: pager was waiting for --delivery.fallback-after (2m).";
-    assert_verdict(&tocsin.explain_at("Blip", 3), "unknown", 3, text);
 
     tocsin.fire("Broken");
-    assert_verdict(
-        &tocsin.explain("Broken"),
-        "unknown",
-        3,
-        "Broken is firing and matches --delivery",
-    );
-
     tocsin.fire("Disk");
     tocsin.run_until(at(60));
     tocsin.resolve("Broken", 5);
     tocsin.resolve("Disk", 5);
     tocsin.run_until(at(900));
     let events = tocsin.explain("Disk")["events"].to_string();
-    assert!(events.contains("as the backup; Broken matched --delivery.fallback-on"), "{events}");
+    assert!(events.contains("as the backup; an alert matched --delivery.fallback-on"), "{events}");
 }
 
-fn backup(hosts: &[&str], entries: Vec<EntryDefinition>) -> Instance {
+fn backup(hosts: &[&str]) -> Instance {
     let mut tocsin = sidecar(hosts);
-    tocsin.entries = entries;
     let options = Options {
         fallback_after: Some(Duration::from_mins(2)),
         fallback_name: Some("a".into()),
@@ -503,7 +477,7 @@ fn copy_silence(tocsin: &mut Instance, id: &str, matchers: &[(&str, MatchType, &
 
 #[test]
 fn an_alertmanager_whose_entry_drops_the_alert_is_not_blamed() {
-    let mut tocsin = backup(&["prod", "staging"], Vec::new());
+    let mut tocsin = backup(&["prod", "staging"]);
     for (host, error) in [("prod", "refused"), ("staging", "is it a login?")] {
         tocsin.forwarding_errors.insert(destination(host).url.to_string(), error.into());
     }
@@ -511,13 +485,9 @@ fn an_alertmanager_whose_entry_drops_the_alert_is_not_blamed() {
         let state = tocsin.fire(name);
         report(&mut tocsin, "prod", &state, ChangeOutcome::Suppressed(Suppression::Relabel));
     }
-    tocsin.run_until(at(9));
-    tocsin.resolve("Blip", 0);
     tocsin.run_until(at(121));
-    tocsin.silence("Disk", Duration::from_hours(1));
-    let mut stranded = tocsin.evidence("Disk");
-    stranded.current.as_mut().unwrap().is_covered = false;
-    for response in [rendered(&stranded), tocsin.explain("Blip")] {
+    tocsin.resolve("Blip", 0);
+    for response in [tocsin.explain("Disk"), tocsin.explain("Blip")] {
         let text = response["verdict"]["text"].as_str().unwrap();
         assert!(text.contains("staging") && !text.contains("prod"), "{text}");
         assert!(text.contains("is it a login?") && !text.contains("?."), "{text}");
@@ -525,28 +495,8 @@ fn an_alertmanager_whose_entry_drops_the_alert_is_not_blamed() {
 }
 
 #[test]
-fn a_copied_silence_decides_while_its_alertmanager_is_down() {
-    let entry = EntryDefinition::new(destination("am").set, &[], NameValidation::Utf8);
-    let mut tocsin = backup(&["am"], vec![entry.clone()]);
-    let owners = ["Early", "Late"].map(|id| (SmolStr::new(id), BTreeSet::from([entry.key()])));
-    tocsin.handle(Input::Delivery(DeliveryInput::SilenceOwners(Vec::from(owners))));
-    copy_silence(&mut tocsin, "Early", &[("alertname", MatchType::Equal, "Early")]);
-    copy_silence(&mut tocsin, "Unowned", &[("alertname", MatchType::Equal, "Unowned")]);
-    tocsin.run_until(at(10));
-    for name in ["Early", "Late", "Unowned"] {
-        tocsin.fire(name);
-    }
-    tocsin.run_until(at(20));
-    copy_silence(&mut tocsin, "Late", &[("alertname", MatchType::Equal, "Late")]);
-    tocsin.run_until(at(200));
-    assert_verdict(&tocsin.explain("Early"), "silenced", 1, "silenced by bob");
-    assert_verdict(&tocsin.explain("Late"), "unknown", 3, "Prometheus may have");
-    assert_verdict(&tocsin.explain("Unowned"), "unknown", 3, "Prometheus may have");
-}
-
-#[test]
 fn the_backup_records_a_mute_only_for_an_alert_that_it_would_page_for() {
-    let mut tocsin = backup(&["am"], Vec::new());
+    let mut tocsin = backup(&["am"]);
     let mutes = |tocsin: &Instance| {
         let found = tocsin.sources().history.unwrap().search(&Search::default()).unwrap();
         found.counts.get("silenced").copied()
@@ -561,7 +511,7 @@ fn the_backup_records_a_mute_only_for_an_alert_that_it_would_page_for() {
 
 #[test]
 fn a_held_resolve_is_named() {
-    let mut tocsin = backup(&["am"], Vec::new());
+    let mut tocsin = backup(&["am"]);
     let alert = Alert {
         labels: labels("Disk"),
         annotations: labels("summary=full"),
@@ -573,11 +523,10 @@ fn a_held_resolve_is_named() {
     };
     tocsin.handle(Input::Alerts { alerts: vec![alert], path: None });
     tocsin.run_until(at(900));
-    let text = "tocsin is holding back the resolve, so the incident stays open at pager.";
+    let text = "tocsin holds back the resolve to pager";
     assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "pending or failing keeps the incident");
     tocsin.run_until(at(25 * 3600));
-    assert!(!tocsin.explain("Disk").to_string().contains("holding back"));
+    assert!(!tocsin.explain("Disk").to_string().contains("holds back"));
 }
 
 #[test]
@@ -617,7 +566,7 @@ fn a_silence_upstream_still_decides_after_the_resolve() {
         evidence.add_upstream_silences(vec![(destination("am").url, vec![silence])]);
         rendered(&evidence)
     };
-    assert_verdict(&explain(disk_silence(0)), "silenced", 1, "was silenced by bob at am");
+    assert_verdict(&explain(disk_silence(0)), "silenced", 1, "is silenced there by bob");
     assert_verdict(&explain(Silence { ends_at: at(60), ..disk_silence(0) }), "forwarded", 3, "");
 }
 
@@ -637,9 +586,14 @@ fn what_the_alertmanagers_report_is_passed_on() {
             }
         });
     let mut evidence = tocsin.evidence("Disk");
-    evidence.add_upstream_statuses(statuses.into(), &tocsin.sources().live);
-    assert_verdict(&rendered(&evidence), "forwarded", 3, "routes it to the receiver null.");
-    assert_verdict(&rendered(&evidence), "forwarded", 3, "silenced (silence 3f2c) only at am,");
+    evidence.statuses = statuses.into();
+    assert_verdict(&rendered(&evidence), "forwarded", 3, "routes it to null.");
+    assert_verdict(
+        &rendered(&evidence),
+        "forwarded",
+        3,
+        "At am it is now silenced (silence 3f2c).",
+    );
 }
 
 #[test]
@@ -664,12 +618,10 @@ fn an_outage_stays_in_the_explanation_after_it_has_ended() {
     tocsin.run_until(at(600));
     tocsin.handle(outage(None, 600));
     let response = tocsin.explain("Disk");
-    let text = "Forwarding to am failed from 12:00:01 UTC for 9m59s: connection refused.";
-    assert_verdict(&response, "unknown", 3, text);
+    assert!(response["events"].to_string().contains("connection refused"), "{response:#}");
     let lines = timeline(&response);
     let ends = [&lines[0], lines.last().unwrap()];
     assert_eq!(ends, ["12:00:01 Cannot forward to am", "12:10:00 Forwarding to am resumed"]);
-    assert_verdict(&tocsin.explain_at("Disk", 12), "unknown", 3, "had been failing since 12:00:01");
     tocsin.run_until(at(700));
     tocsin.fire("Load");
     assert!(!tocsin.explain("Load").to_string().contains("refused"));
@@ -677,17 +629,9 @@ fn an_outage_stays_in_the_explanation_after_it_has_ended() {
 
 #[test]
 fn an_acknowledgement_does_not_claim_to_stop_an_alertmanagers_repeats() {
-    let mut tocsin = backup(&["am"], Vec::new());
-    let state = tocsin.fire("Disk");
+    let mut tocsin = backup(&["am"]);
+    tocsin.fire("Disk");
     tocsin.run_until(at(200));
     tocsin.acknowledge("Disk", Duration::from_hours(1));
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "The Alertmanagers ignore that");
-    report(&mut tocsin, "am", &state, ChangeOutcome::Delivered);
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "ana acknowledged the alert. The");
-    assert_verdict(
-        &tocsin.explain("Disk"),
-        "notified",
-        0,
-        "at 12:03:20 UTC and may have notified too.",
-    );
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "but not Alertmanager");
 }

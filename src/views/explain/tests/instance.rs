@@ -20,6 +20,7 @@ use crate::model::{
     SilenceMatcher, Timestamp, hash_labels,
 };
 use crate::views::explain::evidence::AlertEvidence;
+use crate::views::explain::response::Summary;
 use crate::views::explain::{ExplainError, Question, Sources, gather, render, render_absence};
 
 /// 2026-01-06 12:00:00 UTC
@@ -47,17 +48,15 @@ pub(super) fn destination(host: &str) -> Destination {
     Destination { set: [host.len() as u8; 16], url: format!("http://{host}/api/v2/alerts").into() }
 }
 
-/// Asserts a verdict's kind, the exit code that it gives, and a part of its text.
+/// Asserts a verdict's kind, its exit code, and a part of its text or of the notes.
 #[track_caller]
 pub(super) fn assert_verdict(response: &Value, kind: &str, exit_code: u8, text: &str) {
-    let verdict = &response["verdict"];
-    let found = match (verdict["notified"] == true, verdict["known"] == true) {
-        (true, _) => 0,
-        (false, true) => 1,
-        (false, false) => 3,
-    };
-    assert_eq!((verdict["kind"].as_str(), found), (Some(kind), exit_code), "{response:#}");
-    assert!(verdict["text"].as_str().unwrap().contains(text), "{response:#}");
+    let verdict: Summary = serde_json::from_value(response["verdict"].clone()).unwrap();
+    let notes = response["notes"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let printed = format!("{} {}", verdict.text, Vec::from_iter(notes).join(" "));
+
+    assert_eq!((&*verdict.kind, verdict.exit_code()), (kind, exit_code), "{printed}");
+    assert!(printed.contains(text), "{text:?} is not in {printed:?}");
 }
 
 /// How a mock integration responds.
@@ -337,7 +336,6 @@ impl Instance {
             alertmanager_plans: Vec::new(),
             confirmations: None,
             paging: None,
-            logs_read_at: None,
             has_failed_reload: false,
             drops: Vec::new(),
             last_push_at: self.last_push_at,
@@ -349,11 +347,11 @@ impl Instance {
     }
 
     pub(super) fn evidence(&self, alert: &str) -> AlertEvidence {
-        gather(&self.sources(), &question(alert)).unwrap()
+        gather(&Arc::new(self.sources()), &question(alert)).unwrap()
     }
 
     pub(super) fn ask(&self, question: &Question<'_>) -> Value {
-        match gather(&self.sources(), question) {
+        match gather(&Arc::new(self.sources()), question) {
             Ok(evidence) => rendered(&evidence),
             Err(ExplainError::Absent(absence)) => {
                 json!(render_absence(&absence, None, &Zone::named(None)))
@@ -366,6 +364,7 @@ impl Instance {
         self.ask(&question(alert))
     }
 
+    /// Explains the firing of that time.
     pub(super) fn explain_at(&self, alert: &str, seconds: u64) -> Value {
         self.ask(&Question { at: Some(at(seconds)), ..question(alert) })
     }
@@ -395,13 +394,7 @@ pub(super) fn timeline(response: &Value) -> Vec<String> {
 }
 
 pub(super) fn rendered(evidence: &AlertEvidence) -> Value {
-    let response = json!(render(evidence, &Zone::named(None)));
-    let verdict = &response["verdict"];
-    let parts = std::iter::once(&verdict["summary"]).chain(verdict["details"].as_array().unwrap());
-    let parts: Vec<&str> = parts.map(|part| part.as_str().unwrap()).collect();
-    assert!(parts[0].split_whitespace().count() <= 25, "{verdict:#}");
-    assert_eq!(verdict["text"], parts.join(" "));
-    response
+    json!(render(evidence, &Zone::named(None)))
 }
 
 impl VirtualRun for Instance {

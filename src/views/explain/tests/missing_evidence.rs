@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 
-use super::instance::{Instance, Reply, assert_verdict, at, rendered};
+use super::instance::{Instance, Reply, assert_verdict, at, question, rendered};
 use crate::engine::Options;
-use crate::history::Gap;
+use crate::views::explain::gather;
 
 const PAGER: &str = "route: {receiver: pager}";
 
@@ -32,15 +32,9 @@ fn edit_history(tocsin: &Instance, sql: &str) {
 #[test]
 fn only_a_gap_that_lost_events_of_the_firing_makes_it_unknown() {
     for (cause, [since, end], kind, exit_code, text) in [
-        (
-            "removed",
-            [0, 20],
-            "unknown",
-            3,
-            "No notification is recorded. The history is incomplete",
-        ),
+        ("removed", [0, 20], "unknown", 3, "The history is incomplete"),
         ("dropped", [6, 20], "unknown", 3, "were not recorded"),
-        ("removed", [0, 2], "resolved", 1, "ended after 4s"),
+        ("removed", [0, 2], "resolved", 1, "ended within group_wait"),
         ("away", [6, 20], "resolved", 1, "tocsin stopped at"),
     ] {
         let tocsin = after_a_short_firing();
@@ -48,7 +42,6 @@ fn only_a_gap_that_lost_events_of_the_firing_makes_it_unknown() {
         edit_history(&tocsin, &format!("INSERT INTO gaps VALUES ({since}, {end}, '{cause}', 0)"));
         let response = tocsin.explain("Disk");
         assert_verdict(&response, kind, exit_code, text);
-        assert_eq!(response["notes"], serde_json::json!([]), "the verdict has the gap");
     }
 }
 
@@ -68,9 +61,17 @@ fn a_stalled_history_does_not_answer_with_an_older_firing() {
     tocsin.fire("Disk");
     tocsin.run_until(at(40));
     tocsin.resolve("Disk", 0);
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.missing.gaps.push(Gap::Queued(at(39), "database is locked".to_owned()));
-    assert_verdict(&rendered(&evidence), "unknown", 3, "(database is locked)");
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "");
+
+    // The writer cannot record the next firing.
+    let sources = tocsin.sources();
+    let lock = Connection::open(tocsin.directory.path().join("history.db")).unwrap();
+    lock.execute_batch("BEGIN IMMEDIATE").unwrap();
+    tocsin.run_until(at(900));
+    tocsin.fire("Disk");
+    tocsin.resolve("Disk", 900);
+    let evidence = gather(&sources.into(), &question("Disk")).unwrap();
+    assert_verdict(&rendered(&evidence), "unknown", 3, "the history has nothing after");
 }
 
 #[test]
@@ -87,7 +88,12 @@ fn without_a_history_only_a_delivery_is_certain() {
     );
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     tocsin.run_until(at(1000));
-    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "failed: 400. An earlier notification");
+    assert_verdict(
+        &tocsin.explain("Disk"),
+        "unknown",
+        3,
+        "failed: 400. The history is incomplete: it is disabled",
+    );
 }
 
 #[test]
@@ -109,10 +115,10 @@ fn a_request_without_a_response_may_have_arrived() {
     tocsin.replies.insert(("pager", 0), Reply::Lost);
     tocsin.fire("Disk");
     tocsin.run_until(at(35));
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "failed, but may have arrived");
     tocsin.replies.clear();
     tocsin.run_until(at(100));
-    assert_verdict(&tocsin.explain_at("Disk", 34), "unknown", 3, "webhook[0] may have arrived");
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "may have been a duplicate");
+    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "pager was notified");
 }
 
 #[test]
@@ -121,14 +127,9 @@ fn a_request_that_a_kill_interrupts_may_have_arrived() {
     tocsin.latency = Duration::from_secs(9);
     tocsin.fire("Disk");
     tocsin.run_until(at(35));
-    assert_verdict(&tocsin.explain("Disk"), "pending", 3, "pager/webhook[0] is being notified.");
+    assert_verdict(&tocsin.explain("Disk"), "pending", 3, "pager is being notified.");
     tocsin.restart(Duration::from_secs(1));
-    assert_verdict(
-        &tocsin.explain_at("Disk", 34),
-        "unknown",
-        3,
-        "tocsin stopped before the response",
-    );
+    assert_verdict(&tocsin.explain("Disk"), "unknown", 3, "tocsin stopped before the response");
 }
 
 #[test]
@@ -141,12 +142,9 @@ fn an_alert_that_timed_out_during_downtime_is_not_pending() {
     assert_eq!(tocsin.explain("Disk")["verdict"]["timedOut"], true);
     for second in [600, 700] {
         tocsin.run_until(at(second));
-        assert_verdict(
-            &tocsin.explain("Disk"),
-            "resolved",
-            1,
-            "timed out after 20s while tocsin was down",
-        );
+        let response = tocsin.explain("Disk");
+        assert_verdict(&response, "resolved", 1, "");
+        assert!(response["events"].to_string().contains("tocsin was down"), "{response:#}");
     }
 }
 
@@ -164,18 +162,4 @@ fn a_shadow_is_certain_only_without_alertmanagers() {
             "pager would have been notified",
         );
     }
-}
-
-/// This is the state after Alertmanager's `nflog` was imported.
-#[test]
-fn a_log_entry_without_an_earlier_firing_counts_as_notified() {
-    let mut tocsin = Instance::new(PAGER);
-    tocsin.fire("Disk");
-    tocsin.run_until(at(40));
-    tocsin.resolve("Disk", 0);
-    tocsin.run_until(at(41));
-    tocsin.fire("Disk");
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.past.firings.truncate(1);
-    assert_verdict(&rendered(&evidence), "notified", 0, "according to the notification log.");
 }

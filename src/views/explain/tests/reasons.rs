@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::instance::{Instance, Reply, assert_verdict, at, labels, question, rendered, timeline};
+use super::instance::{Instance, Reply, assert_verdict, at, labels, question, timeline};
 use crate::engine::{Cluster, DeliveryInput, Input, Options};
 use crate::history::Search;
 
@@ -48,7 +48,7 @@ fn the_start_delay_is_named_during_the_firing_and_after_it() {
         &tocsin.explain("Load"),
         "pending",
         1,
-        "Waiting for --dispatch.start-delay (10m).",
+        "waiting for --dispatch.start-delay (10m).",
     );
     assert_verdict(&unpaged(&mut tocsin, 400), "resolved", 1, "for --dispatch.start-delay (10m).");
 }
@@ -61,7 +61,7 @@ fn an_unsettled_cluster_and_the_turn_of_the_peers_are_named() {
         tocsin.handle(Input::Delivery(DeliveryInput::ClusterChanged(cluster)));
         tocsin.fire("Disk");
         tocsin.run_until(at(end));
-        assert_verdict(&tocsin.explain_at("Disk", end - 1), "pending", 1, text);
+        assert_verdict(&tocsin.explain("Disk"), "pending", 1, text);
     }
 }
 
@@ -73,13 +73,8 @@ fn a_flap_that_joins_an_open_incident_says_so_after_it_has_resolved() {
     tocsin.resolve("Disk", 0);
     tocsin.run_until(at(70));
     let response = unpaged(&mut tocsin, 2000);
-    assert_verdict(&response, "resolved", 1, "pager was not notified again: the incident from");
-    assert_verdict(
-        &response,
-        "resolved",
-        1,
-        "An earlier firing paged pager at 2026-01-06 12:00:30 UTC.",
-    );
+    assert_verdict(&response, "resolved", 1, "an earlier incident was still open");
+    assert_eq!(response["firings"][1]["firstPageAt"], at(30).to_rfc3339_millis());
 }
 
 #[test]
@@ -87,11 +82,9 @@ fn a_timer_that_the_firing_outlasted_is_not_blamed() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.fire("Disk");
     tocsin.restart(Duration::from_mins(10));
-    let response = tocsin.explain_at("Disk", 300);
-    assert_verdict(&response, "pending", 1, "The history does not record why. tocsin stopped");
-    let mut evidence = tocsin.evidence("Disk");
-    (evidence.current, evidence.past.decisions) = (None, Vec::new());
-    assert_verdict(&rendered(&evidence), "pending", 1, "The history does not record why.");
+    tocsin.push("Disk", at(0), at(300));
+    let text = "Receivers: No notification to pager is recorded. tocsin stopped";
+    assert_verdict(&tocsin.explain("Disk"), "resolved", 1, text);
 }
 
 #[test]
@@ -103,13 +96,7 @@ fn a_silence_that_has_ended_is_not_the_verdict() {
     assert_verdict(&tocsin.explain("Disk"), "pending", 1, "");
     tocsin.run_until(at(110));
     tocsin.resolve("Disk", 0);
-    assert_verdict(
-        &tocsin.explain("Disk"),
-        "silenced",
-        1,
-        "The silence ended at 12:01:00 UTC, and",
-    );
-    assert_verdict(&tocsin.explain_at("Disk", 100), "pending", 1, "silenced by ana until 12:01:00");
+    assert_verdict(&tocsin.explain("Disk"), "silenced", 1, "The alert was silenced by ana");
 }
 
 #[test]
@@ -138,14 +125,12 @@ fn each_page_has_its_reason() {
         "repeat interval elapsed",
         "the acknowledgement ended",
         "the alert was muted during the last notification",
-        "new in the group {alertname=\"Disk\"}",
+        "first notification",
     ];
     assert_eq!(reasons(&response), expected);
-    assert_verdict(&response, "notified", 0, "Pages during this firing: 7 to pager.");
     assert_eq!(response["verdict"]["pages"], 7);
     let entries = tocsin.sources().history.unwrap().search(&Search::default()).unwrap().entries;
     assert_eq!(entries.iter().filter(|entry| entry.why == "acknowledgement ended").count(), 1);
-    assert!(response["events"].to_string().contains("group_by moved it"), "{response:#}");
 }
 
 #[test]
@@ -197,44 +182,4 @@ fn the_inputs_of_a_notification_include_the_inhibitor_that_delayed_it() {
         Vec::from_iter(firings.into_iter().map(|(labels, _)| labels)),
         ["Down", "Disk"].map(labels)
     );
-}
-
-#[test]
-fn a_late_page_names_the_wait_for_group_interval() {
-    let mut tocsin = Instance::new(PAGER);
-    tocsin.fire("Load");
-    tocsin.run_until(at(60));
-    tocsin.fire("Disk");
-    tocsin.run_until(at(400));
-    let text = "after 4m30s. The notification waited for group_interval (5m).";
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
-}
-
-#[test]
-fn the_acknowledgement_of_an_earlier_firing_is_named() {
-    let mut tocsin = Instance::new(PAGER);
-    tocsin.fire("Disk");
-    tocsin.run_until(at(60));
-    tocsin.acknowledge("Disk", Duration::from_hours(1));
-    assert_eq!(tocsin.explain("Disk")["notes"], Value::Array(Vec::new()));
-    tocsin.run_until(at(100));
-    tocsin.resolve("Disk", 0);
-    tocsin.run_until(at(700));
-    tocsin.fire("Disk");
-    tocsin.fire("Load");
-    let note = "The acknowledgement by ana at 12:01:00 UTC covered an earlier firing. The alert has \
-        fired again since.";
-    assert_eq!(tocsin.explain("Disk")["notes"][0], note);
-    assert_eq!(tocsin.explain("Load")["notes"], Value::Array(Vec::new()));
-}
-
-#[test]
-fn a_retried_page_names_the_error_and_not_the_timer() {
-    let mut tocsin = Instance::new(PAGER);
-    tocsin.replies.insert(("pager", 0), Reply::Unavailable);
-    tocsin.fire("Disk");
-    tocsin.run_until(at(400));
-    tocsin.replies.clear();
-    tocsin.run_until(at(700));
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "The earlier attempts failed: 503.");
 }

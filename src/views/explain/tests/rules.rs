@@ -19,7 +19,7 @@ fn polled(rules: Vec<Rule>) -> PolledRules {
 
 fn text(alert: &str, polled: &PolledRules) -> String {
     let (tocsin, question) = (Instance::with(None, Some(&["am"])), question(alert));
-    let Err(ExplainError::Absent(absence)) = gather(&tocsin.sources(), &question) else {
+    let Err(ExplainError::Absent(absence)) = gather(&tocsin.sources().into(), &question) else {
         panic!("{alert} has arrived");
     };
     let rule = RuleEvidence::new(polled, &question.matchers, at(300));
@@ -49,7 +49,7 @@ fn each_state_of_the_rule_is_quoted() {
         (Vec::new(), "Prometheus has no alerting rule with that name."),
     ] {
         let text = text("Disk", &polled(rules));
-        assert!(text.contains(expected) && !text.contains("may not have fired"), "{text}");
+        assert!(text.contains(expected), "{text}");
     }
 }
 

@@ -66,7 +66,7 @@ fn a_firing_under_the_backups_open_incident_was_not_missed() {
     tocsin.run_until(at(900));
     assert_eq!(rows(&tocsin), ["backup Disk 1", "backup Disk 1"]);
     let text = tocsin.explain("Disk")["verdict"]["text"].to_string();
-    assert!(text.contains("pager still had an open incident"), "{text}");
+    assert!(text.contains("an earlier incident was still open"), "{text}");
 }
 
 #[test]

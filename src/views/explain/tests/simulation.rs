@@ -9,8 +9,7 @@ use serde_json::Value;
 
 use super::instance::{Instance, Reply, at, labels, question};
 use crate::model::{
-    Fingerprint, LabelSet, Notification, NotificationReason as Reason, Timestamp, format_label_set,
-    parse_duration,
+    Fingerprint, LabelSet, Notification, NotificationReason as Reason, Timestamp, parse_duration,
 };
 use crate::seeds;
 use crate::views::explain::Question;
@@ -100,7 +99,11 @@ impl Run {
         let verdicts = |tocsin: &Instance| {
             ALERTS.map(|alert| {
                 let response = tocsin.ask(&Question { at, ..question(alert) });
-                [response["verdict"].clone(), response["routes"].clone()]
+                // A firing that lasts follows the running configuration.
+                let end =
+                    response["firings"][0]["to"].as_str().map(|it| Timestamp::parse(it).unwrap());
+                let has_ended = end.is_some_and(|end| end.unix_millis() < tocsin.now.unix_millis());
+                has_ended.then(|| [response["verdict"]["kind"].clone(), response["routes"].clone()])
             })
         };
         let before = verdicts(&self.tocsin);
@@ -142,17 +145,10 @@ impl Run {
                     had_request && !request.newly_firing.contains(&fingerprint)
                 }
                 ("other alerts of its group resolved", Reason::SomeAlertsResolved) => true,
-                (why, reason) => {
-                    why == reason.as_str()
-                        || why
-                            == format!(
-                                "new in the group {}",
-                                format_label_set(&request.group_labels)
-                            )
-                }
+                (why, reason) => why == reason.as_str(),
             };
             assert!(is_true, "{event:#} for {request:#?}");
-            self.note(why.split(" {").next().unwrap());
+            self.note(why);
         }
         // An earlier firing is credited only with pages that arrived while it was the latest.
         for pair in response["firings"].as_array().unwrap().windows(2) {
@@ -178,7 +174,9 @@ impl Run {
         }
         // A timer is blamed only if the alert did not outlast it.
         let text = response["verdict"]["text"].as_str().unwrap();
-        if let Some((_, timer)) = text.split_once("was waiting for group_") {
+        if let Some((_, timer)) =
+            text.split_once("was waiting for group_").or_else(|| text.split_once("within group_"))
+        {
             let length = parse_duration(timer.split(['(', ')']).nth(1).unwrap()).unwrap();
             let (firing, events) = (&response["firings"][0], response["events"].to_string());
             let is_restarted = events.contains("configured") || events.contains("\"held\"");
@@ -195,12 +193,9 @@ impl Run {
     fn check(&mut self, alert: &str, at: Option<Timestamp>) {
         let receiver = self.pick(&[None, None, Some("pager"), Some("both")]);
         let response = self.tocsin.ask(&Question { at, receiver, ..question(alert) });
-        let until = at.unwrap_or(self.tocsin.now);
         let labels = labels(alert);
         let pages = self.tocsin.pages.iter().filter(|page| {
-            page.at <= until
-                && page.alert.labels == labels
-                && receiver.is_none_or(|name| *page.receiver == *name)
+            page.alert.labels == labels && receiver.is_none_or(|name| *page.receiver == *name)
         });
         let starts: Vec<Value> =
             pages.map(|page| page.alert.starts_at.to_rfc3339_millis().into()).collect();
@@ -212,9 +207,11 @@ impl Run {
             )
         };
         let explained = &response["alert"]["startsAt"];
+        let until = at.unwrap_or(self.tocsin.now).to_rfc3339_millis();
+        let is_by_then = |start: &&Value| start.as_str() <= Some(&until);
         assert!(
-            starts.iter().all(|start| start.as_str() <= explained.as_str()),
-            "not the latest firing: {}",
+            starts.iter().filter(is_by_then).all(|start| start.as_str() <= explained.as_str()),
+            "not the firing of that time: {}",
             context()
         );
         if at.is_none() && receiver.is_none() && !explained.is_null() {

@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use super::instance::{Instance, Reply, assert_verdict, at, labels, question, rendered};
 use crate::engine::Report;
-use crate::model::decode_alerts;
 use crate::views::explain::{Question, Sources, gather};
 
 const PAGER: &str = "route: {receiver: pager}";
@@ -43,7 +42,6 @@ fn a_reload_during_the_firing_is_in_the_timeline() {
     tocsin.reload(PAGER);
     tocsin.run_until(at(120));
     assert_eq!(details(&tocsin.explain("Disk"), "configured"), ["Routed to pager instead of void"]);
-    assert_verdict(&tocsin.explain_at("Disk", 59), "nobody", 1, "void");
 }
 
 #[test]
@@ -64,14 +62,17 @@ fn sibling_routes_are_listed_separately() {
 fn a_pending_notification_names_its_timer() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.fire("First");
-    let text = "Waiting for group_wait (30s). pager will be notified at 12:00:30 UTC.";
-    assert_verdict(&tocsin.explain("First"), "pending", 1, text);
+    let first = tocsin.explain("First");
+    assert_verdict(&first, "pending", 1, "pager is waiting for group_wait (30s).");
+    let next = json!([{ "at": at(30).to_rfc3339_millis(), "text": "Notify pager" }]);
+    assert_eq!([&first["next"], &first["paths"][0]["next"]], [&next; 2]);
+
     tocsin.run_until(at(40));
     tocsin.fire("Second");
-    assert_verdict(&tocsin.explain("Second"), "pending", 1, "Waiting for group_interval (5m).");
+    assert_verdict(&tocsin.explain("Second"), "pending", 1, "waiting for group_interval (5m).");
     tocsin.run_until(at(47));
     tocsin.resolve("Second", 40);
-    let text = "ended after 7s, before tocsin sent a notification: pager was waiting for group_interval (5m).";
+    let text = "The alert ended while pager was waiting for group_interval (5m).";
     assert_verdict(&tocsin.explain("Second"), "resolved", 1, text);
 }
 
@@ -83,11 +84,11 @@ fn a_truncated_alert_was_not_notified() {
     tocsin.fire("B");
     tocsin.run_until(at(40));
     assert_verdict(&tocsin.explain("A"), "notified", 0, "pager was notified after 30s.");
-    assert_verdict(&tocsin.explain("B"), "truncated", 1, "pager/webhook[0] was truncated");
+    assert_verdict(&tocsin.explain("B"), "truncated", 1, "pager/webhook[0] left this alert out");
 }
 
 #[test]
-fn partial_delivery_names_the_failure_first() {
+fn partial_delivery_is_amber_and_names_the_failure_on_the_first_line() {
     let mut tocsin = Instance::new("route: {receiver: both}");
     tocsin.replies.insert(("both", 1), Reply::BadRequest);
     tocsin.fire("Disk");
@@ -95,10 +96,8 @@ fn partial_delivery_names_the_failure_first() {
     let response = tocsin.explain("Disk");
     assert_verdict(&response, "partial", 0, "");
     let verdict = &response["verdict"];
-    assert_eq!(
-        verdict["text"],
-        "both/webhook[1] failed: 400. both/webhook[0] was notified after 30s."
-    );
+    assert_eq!(verdict["summary"], "tocsin notified both. both/webhook[1] failed: 400.");
+    assert_eq!(verdict["answer"]["tone"], "amber");
     assert_eq!(verdict["partial"], true);
     assert_eq!(details(&response, "notified"), ["webhook[0]: 200 OK in 10 ms; first notification"]);
 }
@@ -113,24 +112,23 @@ fn each_failing_integration_is_named_once() {
         .extend([("both", 0), ("pager", 0), ("both", 1)].map(|to| (to, Reply::BadRequest)));
     tocsin.fire("Disk");
     tocsin.run_until(at(1000));
-    let text = ["both/webhook[0]", "both/webhook[1]", "pager/webhook[0]"]
-        .map(|name| format!("{name} failed after 4 attempts: 400."))
-        .join(" ");
-    assert_eq!(tocsin.explain("Disk")["verdict"]["text"], text);
+    let text = "both/webhook[0], both/webhook[1] and pager/webhook[0] failed: 400.";
+    assert_eq!(tocsin.explain("Disk")["paths"][0]["text"], text);
 }
 
 #[test]
-fn retries_are_shown_and_the_time_before_them_is_a_failure() {
+fn a_time_before_a_retry_succeeded_leads_to_the_same_record() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.replies.insert(("pager", 0), Reply::Unavailable);
     tocsin.fire("Disk");
     tocsin.run_until(at(38));
+    assert_verdict(&tocsin.explain("Disk"), "failed", 1, "pager/webhook[0] failed: 503.");
     tocsin.replies.clear();
     tocsin.run_until(at(100));
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "notified", 0, " attempts.");
+    assert_verdict(&response, "notified", 0, "pager was notified after");
     assert!(details(&response, "notified")[0].contains("s; last error: 503;"), "{response:#}");
-    assert_verdict(&tocsin.explain_at("Disk", 35), "failed", 1, "pager/webhook[0] failed: 503.");
+    assert_eq!(tocsin.explain_at("Disk", 35), response);
 }
 
 #[test]
@@ -141,7 +139,7 @@ fn the_first_success_survives_any_number_of_failures() {
     tocsin.replies.insert(("pager", 0), Reply::BadRequest);
     tocsin.run_until(at(300 * 300));
     let response = tocsin.explain("Disk");
-    let text = "pager was notified after 30s. The latest notification to pager/webhook[0] failed after at least";
+    let text = "was notified after 30s. The latest notification to pager/webhook[0] failed: 400.";
     assert_verdict(&response, "notified", 0, text);
     assert!(
         response["notes"][0].as_str().unwrap().starts_with("The timeline omits 9"),
@@ -151,7 +149,7 @@ fn the_first_success_survives_any_number_of_failures() {
 }
 
 #[test]
-fn a_failed_resolve_comes_first() {
+fn a_failed_resolve_is_partial() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.fire("Disk");
     tocsin.run_until(at(40));
@@ -159,12 +157,7 @@ fn a_failed_resolve_comes_first() {
     tocsin.resolve("Disk", 0);
     tocsin.run_until(at(400));
     let response = tocsin.explain("Disk");
-    assert_verdict(
-        &response,
-        "partial",
-        0,
-        "The resolve to pager/webhook[0] failed: 400. pager was",
-    );
+    assert_verdict(&response, "partial", 0, "The resolve to pager/webhook[0] failed: 400.");
 }
 
 #[test]
@@ -179,7 +172,7 @@ fn inhibition_explains_its_equal_labels() {
     tocsin.run_until(at(60));
     for at in [None, Some(at(50))] {
         let inhibited = tocsin.ask(&Question { at, ..question("Disk node=n1") });
-        let text = "inhibited by Down (equal: node=\"n1\"). Neither alert has the equal label host";
+        let text = r#"inhibited by Down (equal: host="", node="n1")"#;
         assert_verdict(&inhibited, "inhibited", 1, text);
         assert_eq!(inhibited["verdict"]["line"], 2);
         let other = tocsin.ask(&Question { at, verbose: true, ..question("Disk node=n3") });
@@ -194,7 +187,7 @@ fn a_silence_is_named_by_its_id() {
     tocsin.fire("Disk");
     tocsin.run_until(at(60));
     for response in [tocsin.explain("Disk"), tocsin.explain_at("Disk", 50)] {
-        assert_verdict(&response, "silenced", 1, "silenced by ana (silence 1767700800).");
+        assert_verdict(&response, "silenced", 1, "silenced by ana (silence 1767700800)");
         assert_eq!(
             json!([response["verdict"]["label"], response["alert"]["state"]]),
             json!(["SILENCED", "silenced"])
@@ -210,9 +203,9 @@ fn a_muted_resolve_leaves_the_incident_open() {
     tocsin.silence("Disk", HOUR);
     tocsin.resolve("Disk", 0);
     tocsin.run_until(at(400));
-    let text =
-        "pager was not sent the resolve, so the incident stays open there: the alert was silenced";
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, text);
+    let response = tocsin.explain("Disk");
+    assert_verdict(&response, "notified", 0, "No resolve to pager is recorded yet.");
+    assert!(response["events"].to_string().contains("Silence by ana started"), "{response:#}");
 }
 
 #[test]
@@ -222,7 +215,7 @@ fn a_timeout_and_a_failed_template_are_in_the_verdict() {
     tocsin.push("Disk", at(0), at(240));
     tocsin.run_until(at(250));
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "notified", 0, "The alert timed out at 2026-01-06 12:04:00 UTC");
+    assert_eq!(details(&response, "resolved"), ["Its sender did not resend it"]);
     assert_verdict(&response, "notified", 0, "Warning for pager/webhook[0]: template failed.");
     assert_eq!(response["verdict"]["timedOut"], true);
 }
@@ -238,7 +231,7 @@ fn a_time_that_is_too_early_names_the_firing() {
     tocsin.resolve("Disk", 10);
     tocsin.run_until(at(900));
     tocsin.fire("Disk");
-    let note = "The alert fired again 2s later, at 2026-01-06 12:15:00 UTC.";
+    let note = "The alert fired again at 2026-01-06 12:15:00 UTC.";
     assert_eq!(tocsin.explain_at("Disk", 898)["notes"], json!([note]));
 }
 
@@ -262,7 +255,7 @@ fn the_undelivered_match_is_explained_and_the_others_are_listed() {
 }
 
 #[test]
-fn a_resumed_alert_is_new_to_a_receiver_that_got_its_resolve() {
+fn a_resumed_alert_is_one_firing() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.push("Disk", at(0), at(60));
     tocsin.run_until(at(900));
@@ -270,7 +263,7 @@ fn a_resumed_alert_is_new_to_a_receiver_that_got_its_resolve() {
     tocsin.push("Disk", at(0), at(5000));
     tocsin.run_until(at(1000));
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "silenced", 1, "silenced by ana");
+    assert_verdict(&response, "notified", 0, "The alert is now silenced by ana");
     assert_eq!(details(&response, "notified").len(), 2, "the earlier notifications are shown");
 }
 
@@ -297,38 +290,31 @@ fn each_receiver_has_its_own_delay_and_route() {
         .reload("route: {receiver: pager, routes: [{matchers: [alertname=Disk], receiver: both}]}");
     tocsin.run_until(at(200));
     let response = tocsin.explain("Disk");
-    assert_verdict(&response, "notified", 0, "pager was notified after 30s, and both after 1m");
+    assert_verdict(
+        &response,
+        "notified",
+        0,
+        "pager was notified after 30s. both was notified after 1m",
+    );
     let rules = [0, 1].map(|index| &response["verdict"]["rules"][index]["decidedBy"]);
     assert_eq!(json!(rules), json!(["root route", "route alertname=\"Disk\""]));
 }
 
 #[test]
-fn an_open_incident_and_a_disabled_resolve_are_named() {
+fn an_open_incident_is_named_unless_no_resolve_is_due() {
     let mut tocsin = Instance::new(PAGER);
     tocsin.fire("Disk");
     tocsin.run_until(at(40));
     tocsin.resolve("Disk", 0);
     tocsin.run_until(at(41));
     tocsin.fire("Disk");
-    assert_verdict(&tocsin.explain("Disk"), "pending", 1, "pager was already notified");
+    assert_verdict(&tocsin.explain("Disk"), "pending", 1, "an earlier incident is still open");
 
     let mut tocsin = Instance::new("route: {receiver: quiet}");
     tocsin.fire("Disk");
     tocsin.run_until(at(40));
     tocsin.resolve("Disk", 0);
-    assert_verdict(&tocsin.explain("Disk"), "notified", 0, "to quiet (send_resolved: false).");
-}
-
-#[test]
-fn a_truncated_annotation_is_noted() {
-    let mut tocsin = Instance::new(PAGER);
-    tocsin.fire("Disk");
-    let body = json!([{ "labels": { "a": "b" }, "annotations": { "log": "x".repeat(100_000) } }]);
-    let mut evidence = tocsin.evidence("Disk");
-    evidence.content.annotations =
-        decode_alerts(body.to_string().as_bytes()).unwrap().remove(0).annotations;
-    let note = &rendered(&evidence)["notes"][0];
-    assert!(note.as_str().unwrap().starts_with("The annotation log was truncated"), "{note}");
+    assert_eq!(tocsin.explain("Disk")["paths"][0]["text"], "quiet was notified after 30s.");
 }
 
 #[test]
@@ -338,7 +324,8 @@ fn an_unreachable_peer_gets_a_note() {
     tocsin.run_until(at(60));
     for has_failed_peers in [false, true] {
         let sources = Sources { has_failed_peers, ..tocsin.sources() };
-        let notes = rendered(&gather(&sources, &question("Disk")).unwrap())["notes"].to_string();
+        let notes =
+            rendered(&gather(&sources.into(), &question("Disk")).unwrap())["notes"].to_string();
         assert_eq!(notes.contains("A cluster peer is unreachable"), has_failed_peers, "{notes}");
     }
 }
@@ -350,17 +337,12 @@ fn a_rate_limited_page_is_retrying_while_the_alert_fires() {
     tocsin.fire("Disk");
     tocsin.run_until(at(40));
     let response = tocsin.explain("Disk");
-    assert_verdict(
-        &response,
-        "failed",
-        1,
-        "both/webhook[0] is rate limited, and tocsin will retry",
-    );
+    assert_verdict(&response, "failed", 1, "tocsin is rate limited at both/webhook[0] and");
     assert_eq!(response["verdict"]["label"], "RETRYING");
 
     tocsin.replies.insert(("both", 1), Reply::BadRequest);
     tocsin.run_until(at(200));
     assert_eq!(tocsin.explain("Disk")["verdict"]["label"], "FAILED");
     tocsin.resolve("Disk", 0);
-    assert_verdict(&tocsin.explain("Disk"), "failed", 1, "both/webhook[0] failed after");
+    assert_verdict(&tocsin.explain("Disk"), "failed", 1, "both/webhook[0] failed: ");
 }

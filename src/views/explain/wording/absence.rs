@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use super::text::{seconds, sentence, verdict_text};
-use crate::history::{Dropped, Gap, RecordedFiring, Zone};
-use crate::model::{format_duration, format_label_set};
+use super::text::{seconds, verdict_text};
+use crate::history::{Dropped, Zone};
+use crate::model::{format_duration, format_label_set, sentence};
 use crate::views::explain::evidence::{Absence, NotRecorded, RuleEvidence, RuleStatus};
-use crate::views::explain::response::{NoAlert, Summary};
-use crate::views::explain::verdict::Kind;
+use crate::views::explain::response::NoAlert;
+use crate::views::explain::table::Verdict;
 
 /// A more recent read of the rules counts as the present.
 const MAX_RULE_AGE: Duration = Duration::from_secs(10);
-const SENT_DIRECTLY: &str = "Prometheus may have sent it to an Alertmanager directly.";
 
 /// `rule` is `None` unless Prometheus was asked about it.
 pub(crate) fn render_absence(
@@ -19,19 +18,19 @@ pub(crate) fn render_absence(
     rule: Option<&RuleEvidence>,
     zone: &Zone,
 ) -> NoAlert {
-    let (kind, is_known) = match absence {
-        Absence::Dropped { dropped: Dropped { status: None, .. }, .. } => (Kind::Dropped, true),
-        Absence::Dropped { has_alertmanagers, .. } => (Kind::Rejected, !has_alertmanagers),
-        _ => (Kind::Unknown, false),
+    let verdict = match absence {
+        Absence::Dropped { dropped: Dropped { status: None, .. }, .. } => (Verdict::Dropped, true),
+        Absence::Dropped { has_alertmanagers, .. } => (Verdict::Rejected, !has_alertmanagers),
+        _ => (Verdict::Unknown, false),
     };
-    let summary = verdict_text(kind, None, &sentences(absence, rule, zone));
+    let mut sentences = sentences(absence, rule, zone).into_iter();
+    let verdict = verdict_text(verdict, sentences.next().unwrap_or_default(), sentences.collect());
+
     let similar = match absence {
         Absence::NotRecorded(missing) => missing.similar.clone(),
         _ => Vec::new(),
     };
-    let error = summary.text.clone();
-    let verdict = Summary { known: is_known, ..summary };
-    NoAlert { error, similar, verdict }
+    NoAlert { error: verdict.text.clone(), similar, verdict }
 }
 
 fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec<String> {
@@ -39,7 +38,7 @@ fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec
         Absence::Dropped { dropped, fired_until, has_alertmanagers } => {
             let mut parts = vec![dropped_sentence(dropped, zone)];
             if *has_alertmanagers && dropped.status.is_some() {
-                parts.push(SENT_DIRECTLY.to_owned());
+                parts.push("Its sender may have pushed it to an Alertmanager too.".to_owned());
             }
             if let Some(end) = fired_until {
                 let end = zone.date_time(*end);
@@ -56,13 +55,6 @@ fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec
             seconds(arrived.since(*asked)),
             zone.date_time(*arrived),
         )],
-        Absence::DuringDowntime { firing, downtime, has_alertmanagers } => {
-            let mut parts = during_downtime(firing, downtime, zone);
-            if *has_alertmanagers {
-                parts.push(SENT_DIRECTLY.to_owned());
-            }
-            parts
-        }
         Absence::OtherLabels { selector, labels, is_firing } => vec![format!(
             "No alert {selector} has arrived, but {} {}. external_labels and \
              alert_relabel_configs may have changed its labels.",
@@ -81,23 +73,6 @@ fn sentences(absence: &Absence, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec
     }
 }
 
-fn during_downtime(firing: &RecordedFiring, downtime: &Gap, zone: &Zone) -> Vec<String> {
-    let started = zone.date_time(firing.starts_at);
-    let time = |at| zone.time_from(at, firing.starts_at);
-    let arrived = time(firing.accepted_at);
-    let course = match firing.resolved_at {
-        Some(end) if end <= firing.accepted_at => {
-            format!("The alert ended at {}, and only its resolve arrived, at {arrived}.", time(end))
-        }
-        _ => format!("The alert arrived at {arrived}; explain a later time to see its pages."),
-    };
-    vec![
-        format!("The alert started firing at {started}, while tocsin was down."),
-        sentence(&downtime.describe(zone)),
-        course,
-    ]
-}
-
 fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone) -> Vec<String> {
     let NotRecorded { selector, asked, gap, rejected, similar, last_push, has_peers } = missing;
     let arrived = asked.map(|at| format!("had arrived by {}", zone.date_time(at)));
@@ -111,15 +86,7 @@ fn not_recorded(missing: &NotRecorded, rule: Option<&RuleEvidence>, zone: &Zone)
     }];
     parts.extend(rejected.as_ref().map(|rejected| dropped_sentence(rejected, zone)));
 
-    if let Some(rule) = rule {
-        parts.extend(rule_sentences(rule, zone));
-    } else if gap.is_none() {
-        parts.push("Its job or rule may not have fired.".to_owned());
-        if similar.is_empty() {
-            parts.push("A rule pushes its alert only once its `for` has elapsed.".to_owned());
-        }
-    }
-
+    parts.extend(rule.into_iter().flat_map(|rule| rule_sentences(rule, zone)));
     if !similar.is_empty() {
         parts.push(format!("Did you mean {}?", similar.join(" or ")));
     }

@@ -1,22 +1,15 @@
-//! Renders evidence and verdicts as sentences and JSON. This decides nothing.
+//! Lays out a firing's record and its events as sentences and JSON. This decides nothing.
 
 mod absence;
-mod caveats;
-mod confirmation;
-mod doubt;
-mod forwards;
+mod forwarding;
 mod json;
-mod next;
 mod notes;
 mod notifications;
-mod order;
-mod period;
-mod reasons;
-mod sentences;
+mod pagers;
+mod paths;
 mod text;
 mod timeline;
 mod upstream_events;
-mod waits;
 
 pub(crate) use absence::render_absence;
 pub(crate) use json::render;

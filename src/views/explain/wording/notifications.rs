@@ -1,19 +1,21 @@
-//! Renders the events of tocsin's own notifications.
+//! Renders the events of tocsin's own notifications, and of its decisions to wait.
 
-use super::reasons;
-use super::text::{Event, capitalize, event, seconds};
+use super::text::{Event, capitalize, event};
+use crate::engine::DecisionReason;
 use crate::history::{
     MAX_RESPONSE_CHARS, NotificationOutcome, NotificationRecord, Zone, describe_attempts,
+    describe_decision, rules_at,
 };
-use crate::views::explain::evidence::{AlertEvidence, Mode};
+use crate::model::NotificationReason;
+use crate::views::explain::evidence::AlertEvidence;
 use crate::views::explain::response::Position;
 
 /// If more integrations than this have the same outcome in one flush, they share one event.
 const MAX_SEPARATE_TARGETS: usize = 5;
 
 pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
-    let all =
-        without_repeated_failures(evidence.past.notifications.iter().chain(&evidence.earlier));
+    let own = evidence.past.notifications.iter().filter(|it| !it.outcome.is_upstream());
+    let all = without_repeated_failures(own.filter(|it| evidence.is_asked_about(&it.receiver)));
     let flush = |record: &NotificationRecord| {
         (record.flushed_at, record.outcome, record.firing, record.omitted)
     };
@@ -26,7 +28,7 @@ pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
         let is_first = !all[..index].iter().any(|other| is_same(&other));
         is_first.then(|| notification(evidence, record, Some(count), *repeats, zone))
     });
-    events.collect()
+    events.chain(delays(evidence)).collect()
 }
 
 /// Keeps the last and the first of an integration's identical failures. The last comes with the
@@ -63,11 +65,11 @@ fn notification(
 ) -> Event {
     let to =
         shared_by.map_or_else(|| record.receiver.clone(), |count| format!("{count} integrations"));
-    let (kind, text) = headline(evidence, record, &to);
+    let (kind, text) = headline(record, &to);
 
-    let why = reasons::sent(evidence, record).filter(|_| record.outcome.is_completed());
+    let why = why_sent(evidence, record).filter(|_| record.outcome.is_completed());
     let (at, mut event) =
-        event(record.at, kind, &text, &detail(evidence, record, why.as_deref(), repeats, zone));
+        event(record.at, kind, &text, &detail(record, why.as_deref(), repeats, zone));
     event.why = why;
 
     match record.outcome {
@@ -87,11 +89,7 @@ fn notification(
 }
 
 /// Returns the event's kind and its text.
-fn headline(
-    evidence: &AlertEvidence,
-    record: &NotificationRecord,
-    to: &str,
-) -> (&'static str, String) {
+fn headline(record: &NotificationRecord, to: &str) -> (&'static str, String) {
     let of_resolve = if record.firing { "" } else { " of the resolve" };
     match record.outcome {
         _ if record.omitted => ("failed", format!("Left out of the message to {to}")),
@@ -116,20 +114,11 @@ fn headline(
         }
         NotificationOutcome::Failed => ("failed", format!("Could not notify {to}{of_resolve}")),
         NotificationOutcome::Pending => ("pending", format!("Notifying {to}")),
-        muted if evidence.config.routing.mode == Mode::Backup => {
-            (muted.as_str(), format!("tocsin found it {}", record.reason))
-        }
-        muted => (muted.as_str(), capitalize(&record.reason)),
+        muted => (muted.as_str(), format!("{} for {to}", capitalize(&record.reason))),
     }
 }
 
-fn detail(
-    evidence: &AlertEvidence,
-    record: &NotificationRecord,
-    why: Option<&str>,
-    repeats: usize,
-    zone: &Zone,
-) -> String {
+fn detail(record: &NotificationRecord, why: Option<&str>, repeats: usize, zone: &Zone) -> String {
     if record.integration.is_empty() {
         return if record.comment.is_empty() { &record.rule.text } else { &record.comment }.clone();
     }
@@ -139,45 +128,84 @@ fn detail(
         && record.reason.chars().count() > MAX_RESPONSE_CHARS;
     let response = if is_long_success { "accepted" } else { &record.reason };
     let mut parts = vec![format!("{}: {response}", record.integration)];
-    parts.extend(attempts(evidence, record, zone));
 
-    if repeats > 0 {
-        parts.push(format!("identical failures not shown: {repeats}"));
+    let (count, took) = (record.attempts, record.at.since(record.flushed_at));
+    if record.outcome == NotificationOutcome::Failed {
+        let first = zone.time(record.flushed_at);
+        parts.extend((count > 1).then(|| format!("{count} attempts since {first}")));
+    } else {
+        parts.extend(describe_attempts(count, took, &record.last_error));
     }
-    if record.backup {
-        parts.push("as the backup".to_owned());
-    }
+
+    parts.extend((repeats > 0).then(|| format!("identical failures not shown: {repeats}")));
+    parts.extend(record.backup.then(|| "as the backup".to_owned()));
     parts.extend(record.escalation.iter().map(ToString::to_string));
     parts.extend(record.warnings.iter().cloned());
     parts.extend(why.map(String::from));
-    // An outcome gives the reason once for all integrations.
-    if record.is_new == Some(true) && evidence.facts.is_none() {
-        parts.extend(record.fallback_reason().map(|reason| format!("reason: {reason}")));
-    }
     parts.join("; ")
 }
 
-/// Describes the attempts before the record's response, in its own flush and in earlier ones.
-fn attempts(evidence: &AlertEvidence, record: &NotificationRecord, zone: &Zone) -> Vec<String> {
-    if record.outcome == NotificationOutcome::Failed {
-        let (count, first) = (record.attempts, zone.time(record.flushed_at));
-        return Vec::from_iter((count > 1).then(|| format!("{count} attempts since {first}")));
+/// Says why a notification had this firing alert. `None` if that is not recorded.
+fn why_sent(evidence: &AlertEvidence, record: &NotificationRecord) -> Option<String> {
+    if !record.firing || record.why.is_empty() {
+        return None;
+    }
+    if let Some(reason) = decision(evidence, record) {
+        return Some(describe_decision(reason, None, None));
     }
 
-    let late = record.at.since(record.flushed_at);
-    let mut parts = Vec::from_iter(describe_attempts(record.attempts, late, &record.last_error));
+    let is = |reason: NotificationReason| record.why == reason.as_str();
+    let why = match record.is_new {
+        Some(true) if is(NotificationReason::NewAlertsAdded) => "the alert joined its group",
+        Some(false) if is(NotificationReason::NewAlertsAdded) => "other alerts joined its group",
+        _ if is(NotificationReason::SomeAlertsResolved) => "other alerts of its group resolved",
+        _ => &record.why,
+    };
+    Some(why.to_owned())
+}
 
-    let all = evidence.past.notifications.iter();
-    let before =
-        all.filter(|other| other.has_same_target(record) && other.flushed_at < record.flushed_at);
-    let failed = before.take_while(|other| {
-        other.outcome == NotificationOutcome::Failed && other.firing == record.firing
+/// The engine's own reason for a notification. A decision names an integration by its position.
+fn decision(evidence: &AlertEvidence, record: &NotificationRecord) -> Option<DecisionReason> {
+    let plan = rules_at(&evidence.configs.periods, record.flushed_at)?.plan()?;
+    let mut integrations = plan.receiver(&record.receiver)?.integrations.iter();
+    let position = integrations.position(|(id, _)| id.short_name() == record.integration)?;
+    let decision = evidence.past.decisions.iter().find(|decision| {
+        !decision.reason.withholds()
+            && decision.at == record.flushed_at
+            && decision.is_for(&record.receiver)
+            && decision.integration.map(usize::from) == Some(position)
     });
-    if let Some(first) = failed.last() {
-        parts.push(format!(
-            "{} after the first attempt",
-            seconds(record.at.since(first.flushed_at))
-        ));
+    decision.map(|decision| decision.reason)
+}
+
+/// Returns an event for each change to a wait that not every alert has.
+fn delays(evidence: &AlertEvidence) -> Vec<Event> {
+    use DecisionReason::{AlreadyNotified, Covered, GroupInterval, GroupWait, Peers};
+    let plan = evidence.rules().plan().map(AsRef::as_ref);
+
+    let mut events = Vec::new();
+    for (_, route) in evidence.routes() {
+        let receiver = &route.options.receiver;
+        let held = evidence.past.decisions.iter().filter(|decision| {
+            decision.reason.withholds()
+                && decision.is_for(receiver)
+                && evidence.is_asked_about(receiver)
+        });
+        let mut held = Vec::from_iter(held.rev());
+        held.dedup_by_key(|decision| decision.reason);
+        held.retain(|it| {
+            !matches!(it.reason, GroupWait | GroupInterval | Peers | Covered | AlreadyNotified)
+        });
+
+        events.extend(held.iter().rev().map(|decision| {
+            let wait = describe_decision(decision.reason, Some(&route.options), plan);
+            event(
+                decision.at,
+                "held",
+                &format!("Delayed for {receiver}"),
+                &format!("Waiting for {wait}"),
+            )
+        }));
     }
-    parts
+    events
 }

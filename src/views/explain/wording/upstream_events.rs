@@ -1,113 +1,86 @@
 //! The Alertmanagers' notifications and states, for the timeline and as JSON.
 
-use std::sync::Arc;
-
-use super::confirmation::muted;
-use super::text::{Event, capitalize, event, host};
-use crate::history::Zone;
+use super::text::{Event, capitalize, event, host, muted};
+use crate::history::{Zone, receiver_of};
 use crate::model::{
     Confirmation, ConfirmationState as State, ConfirmationSubject as Subject, FiringFacts,
     IntegrationId, Timestamp, UpstreamMute,
 };
-use crate::views::explain::evidence::{AlertEvidence, receiver_of};
+use crate::views::explain::evidence::AlertEvidence;
 use crate::views::explain::response::IntegrationState;
-
-/// Says why the Alertmanagers sent the firing alert in the notification at this index, as far as
-/// their logs show.
-pub(super) fn why_sent(evidence: &AlertEvidence, index: usize) -> Option<&'static str> {
-    let (record, older) = evidence.past.upstream.notifications.get(index..)?.split_first()?;
-    if !record.firing {
-        return None;
-    }
-    let previous = older.iter().find(|other| other.integration == record.integration);
-    let Some(previous) = previous else { return Some("first notification") };
-    if !previous.firing {
-        return Some("again, after Alertmanager had sent a resolve");
-    }
-    match record.new_alerts? {
-        1.. => Some("alerts joined its group"),
-        0 if record.sent_resolves == Some(true) => Some("other alerts of its group resolved"),
-        0 => None,
-    }
-}
 
 /// Returns the Alertmanagers' notifications and each change of a state.
 pub(super) fn events(evidence: &AlertEvidence, zone: &Zone) -> Vec<Event> {
     let upstream = &evidence.past.upstream;
-    let is_wanted = |name: &str| evidence.is_asked_about(name);
-    let notified = |at, id: &IntegrationId, url: &str, what: &str, why: Option<&str>| {
-        let text = format!("Alertmanager notified {}{what}", id.receiver);
-        let why = why.map(|why| format!("; {why}")).unwrap_or_default();
-        let detail =
-            format!("{}: in the cluster's log, read from {}{why}", id.short_name(), host(url));
-        event(at, "notified", &text, &detail)
-    };
-
-    let logged = upstream.notifications.iter().enumerate();
-    let sent = logged.filter(|(_, one)| one.firing || one.sent_resolves != Some(false));
-    let sent = sent.filter(|(_, one)| is_wanted(&one.integration.receiver)).map(|(index, one)| {
-        let what = if one.firing { "" } else { " of the resolve" };
-        (notified(one.at, &one.integration, &one.url, what, why_sent(evidence, index)), &one.url)
+    let sent = upstream.notifications.iter().filter(|one| {
+        (one.firing || one.sent_resolves != Some(false))
+            && evidence.is_asked_about(&one.integration.receiver)
     });
-    let states = upstream.states.iter().filter_map(|(seen_at, one)| {
-        let (to, at) = (one.subject.to_string(), host(&one.url));
+    let sent = sent.map(|one| (notified(one.at, &one.integration, &one.url, one.firing), &one.url));
 
-        let state = |kind: &str, text: &str, detail: &str| {
-            let detail = if receiver_of(&one.subject).is_none() {
-                detail.to_owned()
-            } else {
-                format!("{to}: {detail}")
-            };
-            let at = if at.is_empty() { "Alertmanager" } else { at };
-            event(*seen_at, kind, &format!("{text} at {at}"), &detail)
-        };
-
-        let event = match (&one.state, &one.subject) {
-            _ if !receiver_of(&one.subject).is_none_or(is_wanted) => return None,
-            // A later log entry is among the notifications.
-            (State::Confirmed { at }, Subject::Integration(id)) if *at < evidence.began => {
-                notified(*at, id, &one.url, "", None)
-            }
-            (State::Waiting { .. }, _)
-                if follows_mute(&upstream.states, *seen_at, &one.subject) =>
-            {
-                let why = "the mute has ended, or Alertmanager has just restarted";
-                state("ended", "Not listed as muted", why)
-            }
-            (State::Confirmed { .. } | State::Waiting { .. } | State::NoFailureSeen { .. }, _) => {
-                return None;
-            }
-            (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_carried_over() => {
-                state("unknown", "Still overdue", "carried over until a delivery is seen")
-            }
-            (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {
-                let by = zone.time_from(*deadline, *seen_at);
-                let why = if one.requests_failed { "; requests of its type failed" } else { "" };
-                state("failed", "Overdue", &format!("no notification seen by {by}{why}"))
-            }
-            (State::Misrouted { .. }, _) => {
-                state("failed", "Misrouted", "no route leads to a pager")
-            }
-            (State::Muted(mute), _) => {
-                let kind = state_name(&one.state);
-                state(kind, &capitalize(kind), &muted(evidence, mute))
-            }
-            (State::NoIntegrations, _) => state("dropped", "Not notified", "no integrations"),
-            (State::Unknown(reason), _) => state("unknown", "Unknown", reason),
-        };
-        Some((event, &one.url))
+    let states = upstream.states.iter().filter(|(_, one)| {
+        receiver_of(&one.subject).is_none_or(|name| evidence.is_asked_about(name))
     });
+    let states = states.filter_map(|(at, one)| Some((change(evidence, *at, one, zone)?, &one.url)));
 
-    let with_url = |((at, mut event), url): (Event, &Arc<str>)| {
+    let events = sent.chain(states).map(|((at, mut event), url)| {
         event.alertmanager = Some(url.to_string());
         (at, event)
-    };
-    sent.chain(states).map(with_url).collect()
+    });
+    events.collect()
 }
 
-/// Returns true if the subject's last state before `at` is a mute. `states` are newest first.
-fn follows_mute(states: &[(Timestamp, Confirmation)], at: Timestamp, subject: &Subject) -> bool {
-    let last = states.iter().find(|(seen_at, one)| *seen_at < at && one.subject == *subject);
+fn notified(at: Timestamp, id: &IntegrationId, url: &str, is_firing: bool) -> Event {
+    let what = if is_firing { "" } else { " of the resolve" };
+    let detail = format!("{}: in the cluster's log, read from {}", id.short_name(), host(url));
+    event(at, "notified", &format!("Alertmanager notified {}{what}", id.receiver), &detail)
+}
+
+/// `None` for a state that every alert passes through.
+fn change(
+    evidence: &AlertEvidence,
+    seen_at: Timestamp,
+    one: &Confirmation,
+    zone: &Zone,
+) -> Option<Event> {
+    let (kind, text, detail) = match (&one.state, &one.subject) {
+        // A later log entry is among the notifications.
+        (State::Confirmed { at }, Subject::Integration(id)) if *at < evidence.period().0 => {
+            return Some(notified(*at, id, &one.url, true));
+        }
+        (State::Waiting { .. }, subject) if follows_mute(evidence, seen_at, subject) => {
+            ("ended", "Not listed as muted".to_owned(), "waiting for a flush".to_owned())
+        }
+        (State::Confirmed { .. } | State::Waiting { .. } | State::NoFailureSeen { .. }, _) => {
+            return None;
+        }
+        (State::Overdue { .. } | State::Excluded { .. }, _) if one.is_carried_over() => {
+            ("unknown", "Still overdue".to_owned(), "carried over until a delivery is seen".into())
+        }
+        (State::Overdue { deadline, .. } | State::Excluded { deadline, .. }, _) => {
+            let by = zone.time_from(*deadline, seen_at);
+            let why = if one.requests_failed { "; requests of its type failed" } else { "" };
+            ("failed", "Overdue".to_owned(), format!("no notification seen by {by}{why}"))
+        }
+        (State::Misrouted { .. }, _) => {
+            ("failed", "Misrouted".to_owned(), "no route leads to a pager".to_owned())
+        }
+        (State::Muted(by), _) => {
+            (by.state_name(), capitalize(by.state_name()), muted(evidence, by))
+        }
+        (State::NoIntegrations, _) => ("dropped", "Not notified".into(), "no integrations".into()),
+        (State::Unknown(reason), _) => ("unknown", "Unknown".to_owned(), reason.to_string()),
+    };
+
+    let to = receiver_of(&one.subject).map(|_| format!("{}: ", one.subject)).unwrap_or_default();
+    let at = Some(host(&one.url)).filter(|host| !host.is_empty()).unwrap_or("Alertmanager");
+    Some(event(seen_at, kind, &format!("{text} at {at}"), &format!("{to}{detail}")))
+}
+
+/// Returns true if the subject's last state before `at` is a mute.
+fn follows_mute(evidence: &AlertEvidence, at: Timestamp, subject: &Subject) -> bool {
+    let mut states = evidence.past.upstream.states.iter();
+    let last = states.find(|(seen_at, one)| *seen_at < at && one.subject == *subject);
     last.is_some_and(|(_, one)| matches!(one.state, State::Muted(_)))
 }
 
@@ -126,10 +99,7 @@ fn state_name(state: &State) -> &'static str {
 }
 
 /// Returns an item of the field `confirmations`.
-pub(super) fn integration_state(
-    one: &Confirmation,
-    facts: Option<&FiringFacts>,
-) -> IntegrationState {
+pub(super) fn state(one: &Confirmation, facts: Option<&FiringFacts>) -> IntegrationState {
     let mut item = IntegrationState {
         alertmanager: one.url.to_string(),
         state: state_name(&one.state).to_owned(),

@@ -58,7 +58,8 @@ async fn max_alerts_and_a_failed_template_are_reported() {
     let tocsin =
         with_webhook(&sink, r#"max_alerts: 1, payload: {text: '{{ index .Alerts 5 }}'}"#).await;
     tocsin.push(&json!([firing("A")[0], firing("B")[0]])).await.expect("a response");
-    let (text, code) = wait_for_headline(&tocsin, "B", "TRUNCATED").await;
+    let (text, code) = wait_for_headline(&tocsin, "B", "NOT NOTIFIED").await;
+    assert_eq!(explain(&tocsin, "B").await["verdict"]["label"], "TRUNCATED");
     assert!(text.contains("max_alerts") && code == Some(1), "{text}");
     let (text, _) = wait_for_headline(&tocsin, "A", "NOTIFIED").await;
     let listed = tocsin.printed(&["history"]).await;
@@ -119,7 +120,7 @@ async fn a_404_from_the_alertmanager_is_shown_with_its_body() {
     .await;
     let (text, code) = wait_for_headline(&tocsin, "Disk", "WAITING").await;
     assert!(
-        text.contains(ERROR) && text.contains("The sender may have") && code == Some(3),
+        text.contains(ERROR) && text.contains("If its sender also pushes") && code == Some(3),
         "{text}"
     );
     assert!(tocsin.printed(&["queues"]).await.contains(ERROR));

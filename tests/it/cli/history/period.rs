@@ -20,7 +20,7 @@ async fn earlier_firings_and_other_matches_are_listed() {
     tocsin.push(&firing("Nobody")).await.expect("a response");
     let expected = [
         ("Disk", "about      Disk on db1"),
-        ("Disk", "  paged team at "),
+        ("Disk", "  NOTIFIED: team at "),
         ("instance=db1", "firing    NOTIFIED      Disk{}"),
     ];
     for (alert, text) in expected {
@@ -48,7 +48,7 @@ async fn a_past_outage_of_the_alertmanager_is_in_the_timeline() {
     tokio::time::sleep(std::time::Duration::from_millis(2100)).await;
     alertmanager.set_reply(Reply::Ok);
     wait_for(" resumed").await;
-    wait_for(" failed from ").await;
+    wait_for("503").await;
 }
 
 #[tokio::test]

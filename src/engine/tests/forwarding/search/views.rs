@@ -10,7 +10,7 @@ use super::cases::{self, CASES};
 use super::run::{Message, Played, watch};
 use super::sample;
 use super::script::{Kind, Role, Script};
-use super::setup::{Own, Recipe};
+use super::setup::{Own, Recipe, Setup};
 use crate::engine::tests::sim::START;
 use crate::engine::tests::simulation::ceilings::{Rate, Violations};
 use crate::engine::tests::world::{Condition, Disturbance, MINUTE, STEP, Views, World};
@@ -62,7 +62,7 @@ impl Interview {
             let first = self.said.len();
             if views.knows(world, &source.name, None) {
                 self.explain(&source.name, views, world);
-                self.compare_history(&source.name, views, world);
+                self.compare_history(&source.name, script, views, world);
                 // The report waits for the sweep that records a timeout.
                 if world.elapsed() + STEP >= script.ending {
                     self.compare_report(&source.name, first, &report, script);
@@ -71,7 +71,7 @@ impl Interview {
         }
     }
 
-    /// The list of earlier firings must agree with each one's own panel.
+    /// The list of earlier firings must agree with the panel that each of them opens.
     fn explain(&mut self, name: &str, views: &mut Views, world: &mut World) {
         let (asked_at, latest) = (world.elapsed(), views.explain(world, name, None));
         let mut next = u64::MAX;
@@ -79,20 +79,10 @@ impl Interview {
             let (start, end) = (second(&firing["from"]), time(&firing["to"]));
             let said = outcome(if index == 0 { &latest["verdict"] } else { firing });
 
-            // A firing that began as the previous one ended would answer for both.
-            if let Some(end) = end.filter(|end| {
-                end.since(START).as_secs() + STEP < next && views.knows(world, name, Some(*end))
-            }) {
-                let panel = views.explain(world, name, Some(end));
-                let is_same = list(&panel["firings"])[0]["from"] == firing["from"];
-                if is_same && said != "unknown" && !is_alike(said, outcome(&panel["verdict"])) {
-                    self.contradict(
-                        world,
-                        name,
-                        &format!("{said}, but its panel"),
-                        &panel["verdict"],
-                    );
-                }
+            // A firing that began as the previous one ended shares that time with it.
+            let panel = views.explain(world, name, time(&firing["from"]));
+            if panel["firings"][0]["from"] == firing["from"] && said != outcome(&panel["verdict"]) {
+                self.contradict(world, name, &format!("{said}, but its panel"), &panel["verdict"]);
             }
 
             let (name, period) = (name.to_owned(), start..std::mem::replace(&mut next, start));
@@ -101,36 +91,34 @@ impl Interview {
         }
     }
 
-    /// Each row that stands for a firing must agree with the panel that it opens.
-    fn compare_history(&mut self, name: &str, views: &mut Views, world: &mut World) {
+    /// Each row must agree with the panel that it opens.
+    fn compare_history(
+        &mut self,
+        name: &str,
+        script: &Script,
+        views: &mut Views,
+        world: &mut World,
+    ) {
         let found = views.get(world, "history", &format!("firings=true&filter=name%3D{name}"));
         for row in list(&found["events"]) {
-            let is_waiting = row["why"] == "waiting";
-            let allowed = match row["outcome"].as_str().unwrap() {
-                "not_forwarded" if is_waiting => vec!["waiting", "notified"],
-                // Until the sweep records its timeout, the panel opens at its arrival.
-                "not_forwarded" if row["answeredAt"] == row["at"] => {
-                    vec!["not_forwarded", "notified", "unknown"]
-                }
-                "not_forwarded" => vec!["not_forwarded", "notified"],
-                _ if row["answer"].is_object() => vec![outcome(row)],
-                _ => continue,
-            };
-
-            let at = time(&row["answeredAt"]).filter(|_| !is_waiting && row["why"] != "firing");
+            let Some(allowed) = answers_for(row, script) else { continue };
+            let is_open = row["why"] == "waiting" || row["why"] == "firing";
+            let at = time(&row["answeredAt"]).filter(|_| !is_open);
             let explained = views.explain(world, name, at);
+
             // The spool can deliver two firings at one moment.
-            let is_another = at.is_some()
-                && explained["firings"][0]["to"].is_null()
-                && list(&explained["firings"]).len() > 1;
+            let mut arrivals =
+                list(&explained["events"]).iter().filter(|it| it["kind"] == "accepted");
+            let is_another = list(&explained["firings"]).len() > 1
+                && arrivals.next_back().is_some_and(|it| time(&it["at"]) == at);
             let panel = &explained["verdict"];
-            if !is_another && !allowed.iter().any(|it| is_alike(it, outcome(panel))) {
-                self.contradict(
-                    world,
-                    name,
-                    &format!("History has {allowed:?}, but its panel"),
-                    panel,
+            if !is_another && !allowed.contains(&outcome(panel)) {
+                let claim = format!(
+                    "History has {} at {}, but its panel",
+                    row["outcome"],
+                    second(&row["at"])
                 );
+                self.contradict(world, name, &claim, panel);
             }
         }
     }
@@ -146,7 +134,7 @@ impl Interview {
         };
 
         let mut pairs = Vec::new();
-        if own == Own::Backup {
+        if has_backup(script) {
             for one in ["paged", "backup_paged", "missed"] {
                 pairs.push((
                     one,
@@ -181,10 +169,26 @@ impl Interview {
     }
 }
 
-/// Only a panel knows why a local route did not notify.
-fn is_alike(one: &str, other: &str) -> bool {
-    let is_quiet = |outcome| matches!(outcome, "not_notified" | "no_page_due");
-    one == other || (is_quiet(one) && is_quiet(other))
+fn has_backup(script: &Script) -> bool {
+    matches!(script.setup.own, Own::Backup | Own::Both)
+}
+
+/// The answers that a row of the history allows for its firing. `None` if it allows any.
+fn answers_for<'a>(row: &'a Value, script: &Script) -> Option<Vec<&'a str>> {
+    let mut allowed = match row["outcome"].as_str().unwrap() {
+        _ if row["answer"].is_object() => return Some(vec![outcome(row)]),
+        "notified" if row["fallback"] == true => return Some(vec!["backup_paged"]),
+        "notified" if !has_backup(script) => vec!["paged"],
+        "alertmanager_notified" => return Some(vec!["paged", "backup_paged"]),
+        "not_forwarded" if row["why"] == "waiting" => vec!["waiting"],
+        "possibly_missed" => vec!["unknown"],
+        same @ ("not_forwarded" | "missed" | "probably_paged") => vec![same],
+        _ => return None,
+    };
+    if script.setup.own == Own::LocalRoutes {
+        allowed.push("notified");
+    }
+    Some(allowed)
 }
 
 impl Said {
@@ -216,7 +220,7 @@ impl Said {
             "backup_paged" => self.may_have_reached(&played.backup),
             "notified" => self.may_have_reached(&played.local),
             "forwarded" => was_accepted && !self.has_reached(&played.local),
-            "missed" | "no_page_due" if script.setup.own == Own::Backup => {
+            "missed" | "no_page_due" if has_backup(script) => {
                 // A page after the end was not due, and tocsin reads the log once a minute.
                 let end =
                     self.end.filter(|_| self.outcome == "no_page_due").unwrap_or(self.period.end);
@@ -278,16 +282,16 @@ fn interview(script: &Script) -> Interview {
     interview
 }
 
-/// Returns how often each outcome was the answer.
-fn assert_agreement(numbers: impl Iterator<Item = u64>) -> BTreeMap<String, usize> {
+/// Returns how often each outcome was the answer. `change` adapts each case's setup.
+fn assert_agreement(
+    numbers: impl Iterator<Item = u64>,
+    change: fn(&mut Setup),
+) -> BTreeMap<String, usize> {
     let (mut failures, mut counts) = (Vec::new(), BTreeMap::new());
     let mut tolerated = Violations::default();
     for number in numbers {
         let mut script = cases::script(number);
-        // This history has no `prometheus.yml`, by which it would tell a tenant's rule from another drop.
-        if script.setup.recipe == Recipe::Tenants {
-            continue;
-        }
+        change(&mut script.setup);
         // The history's times would no longer be the receivers'.
         script.episodes.retain(|it| it.disturbance != Disturbance::ClockSetBack);
         script.sources.retain(|it| it.kind != Kind::Bypass && it.alertname == it.name);
@@ -306,14 +310,40 @@ fn assert_agreement(numbers: impl Iterator<Item = u64>) -> BTreeMap<String, usiz
     counts
 }
 
+/// The first `count` cases of the sample that have such a setup.
+fn sample_of(count: u32, is_wanted: fn(&Setup) -> bool) -> impl Iterator<Item = u64> {
+    sample(u32::MAX).filter(move |it| is_wanted(&cases::script(*it).setup)).take(count as usize)
+}
+
+fn add_local_routes(setup: &mut Setup) {
+    setup.own = Own::Both;
+}
+
 #[test]
 fn every_view_gives_the_same_true_answer() {
-    let counts = assert_agreement(sample(seeds::count(16)));
+    let counts = assert_agreement(sample(seeds::count(16)), |_| {});
+    assert!(counts.contains_key("forwarded"), "{counts:?}");
+}
+
+#[test]
+fn the_views_keep_local_routes_and_a_backup_apart() {
+    let cases = sample_of(seeds::count(6), |setup| setup.own == Own::Backup);
+    let counts = assert_agreement(cases, add_local_routes);
+    assert!(counts.contains_key("paged") && !counts.contains_key("notified"), "{counts:?}");
+}
+
+#[test]
+fn the_views_ignore_another_tenants_entry() {
+    let cases = sample_of(seeds::count(4), |setup| setup.recipe == Recipe::Tenants);
+    let counts = assert_agreement(cases, |_| {});
     assert!(counts.contains_key("forwarded"), "{counts:?}");
 }
 
 #[test]
 #[ignore = "long"]
 fn long_every_view_gives_the_same_true_answer() {
-    assert_agreement(super::selected((0..CASES).step_by(23)));
+    let cases = || super::selected((0..CASES).step_by(23));
+    assert_agreement(cases(), |_| {});
+    let with_backup = cases().filter(|it| cases::script(*it).setup.own == Own::Backup);
+    assert_agreement(with_backup, add_local_routes);
 }
