@@ -79,6 +79,7 @@ pub use routing::definition::{EscalationDefinition, MatcherDefinition, Options, 
 pub use routing::inhibit_rule::InhibitRule;
 pub use routing::mode::Mode;
 pub use routing::plan::Plan;
+pub(crate) use routing::role::Role;
 pub use routing::root::Root;
 pub use routing::route::{Route, RouteOptions, RouteTree};
 pub use stopwatch::Stopwatch;

@@ -6,6 +6,7 @@ import { icon } from './icons.js';
 import { caution, waitingFor } from './parts.js';
 
 const DEEPEST = 4;
+const LOCAL_ROUTES = "tocsin's local routes";
 
 export const routes = {
   title: () => 'Routes',
@@ -17,7 +18,7 @@ export const routes = {
   show: (feed, { params }) => {
     const answer = feed.get('routes');
     if (!answer.data) return waitingFor(answer);
-    const { tree, matched, muted, notifies, alertmanagers, localRoutes, hints, answer: sentences } = answer.data;
+    const { tree, matched, muted, notifies, forwards, alertmanagers, localRoutes, hints, answer: sentences } = answer.data;
     const type = event => replaceLink(linkHere({ filter: event.target.value, relabeled: null }));
     return html`
       <div class="title"><h1>Routes</h1></div>
@@ -28,9 +29,9 @@ export const routes = {
       </label>
       <div class="hints" role="status">${hints.map(caution)}${sentences.map(text => html`<p>${text}</p>`)}</div>
       ${alertmanagers.map((one, index) => routeTable(alertmanagerTitle(index, alertmanagers.length), one))}
-      ${localRoutes && routeTable("tocsin's local routes", localRoutes)}
-      ${tree && routeTable(ownTitle(notifies, alertmanagers), { tree, matched, muted })}
-      ${notifies === 'fallback' && !alertmanagers.length && html`<p class="faint">tocsin has not read Alertmanager's routes.</p>`}
+      ${forwards && !alertmanagers.length && html`<h2 class="section">Alertmanager</h2><p class="faint">Its routes are unknown.</p>`}
+      ${localRoutes && routeTable(LOCAL_ROUTES, localRoutes)}
+      ${tree && routeTable(ownTitle(notifies, forwards), { tree, matched, muted })}
     `;
   },
 };
@@ -39,9 +40,9 @@ function alertmanagerTitle(index, count) {
   return count > 1 ? `Alertmanager (configuration ${index + 1} of ${count})` : 'Alertmanager';
 }
 
-function ownTitle(notifies, alertmanagers) {
+function ownTitle(notifies, forwards) {
   if (notifies === 'fallback') return "tocsin's backup, used only when Alertmanager fails";
-  return alertmanagers.length > 0 && 'tocsin';
+  return forwards && (notifies === 'tocsin' ? LOCAL_ROUTES : 'tocsin');
 }
 
 function routeTable(title, { tree, matched, muted }) {

@@ -16,7 +16,7 @@ use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::Response;
 use crate::config::IntakeRules;
 use crate::daemon::Handle;
-use crate::engine::{Mode, Paging, Plan, Root, Route};
+use crate::engine::{Mode, Paging, Plan, Role, Root, Route};
 use crate::model::{
     GroupBy, LabelSet, MatchType, Matcher, MatcherMode, format_duration, format_label_set,
 };
@@ -47,7 +47,10 @@ pub(crate) async fn show(
         let mut answer = Vec::new();
         let rules = (!query.boolean("relabeled", false)).then_some(&*rules);
         let stored = stored_labels(labels, rules, &mut answer);
-        answer.extend(stored.iter().flat_map(|labels| destinations(labels, own, paging)));
+        if let Some(labels) = &stored {
+            answer.extend(live.forwards.then(|| forwarded_to(labels, own, paging)));
+            answer.extend(own.into_iter().flat_map(|own| routed_to(labels, own, paging)));
+        }
 
         let routed =
             stored.as_ref().filter(|labels| own.is_some_and(|own| gets(own, labels, paging)));
@@ -75,6 +78,7 @@ pub(crate) async fn show(
             body["localRoutes"] = of_root(plan, Root::Second, stored.as_ref());
         }
         body["notifies"] = json!(Mode::of(own).who());
+        body["forwards"] = json!(live.forwards);
         body["alertmanagers"] = alertmanagers;
         body["answer"] = json!(answer);
         body["hints"] = json!(hints);
@@ -92,7 +96,8 @@ fn read_labels(query: &Query, mode: MatcherMode) -> Result<(LabelSet, Vec<String
         return Ok((labels, Vec::new()));
     };
     // JSON and `severity:critical` would pass for an alert's name.
-    if typed.contains(':') && !typed.contains('=') {
+    let before_value = typed.split('=').next().unwrap_or_default();
+    if before_value.contains(':') {
         return Ok((LabelSet::default(), vec![r#"Write each label as name="value"."#.to_owned()]));
     }
     let matchers = mode.parse_typed(typed).map_err(|error| error.to_string());
@@ -128,38 +133,51 @@ fn gets(own: &Plan, labels: &LabelSet, paging: Option<&Paging>) -> bool {
     !own.has_backup() || paging.is_none_or(|paging| paging.of(labels).may_page())
 }
 
-/// A sentence about the Alertmanagers' receivers, and one about tocsin's.
-fn destinations(labels: &LabelSet, own: Option<&Plan>, paging: Option<&Paging>) -> Vec<String> {
-    let upstream = Vec::from_iter(paging.into_iter().flat_map(|paging| paging.receivers(labels)));
-    let mut sentences = Vec::new();
-    if !upstream.is_empty() {
-        sentences.push(format!("Alertmanager routes it to {}.", upstream.join(", ")));
-    } else if paging.is_some_and(|it| {
-        it.plans().next().is_some()
-            && it.entries().iter().all(|entry| entry.receives(labels).is_none())
-    }) {
-        sentences.push("Relabeling drops it for every Alertmanager.".to_owned());
+/// A sentence about the Alertmanagers.
+fn forwarded_to(labels: &LabelSet, own: Option<&Plan>, paging: Option<&Paging>) -> String {
+    let receivers = Vec::from_iter(paging.into_iter().flat_map(|paging| paging.receivers(labels)));
+    if !receivers.is_empty() {
+        return format!("Alertmanager routes it to {}.", receivers.join(", "));
     }
 
-    let Some(own) = own else { return sentences };
-    for &root in own.roots() {
-        let routes = own.routes.matching_in(root, labels).into_iter();
-        let receivers = routes.filter_map(|route| own.routes.get(route)).map(|route| {
+    let entries = match paging {
+        Some(paging) => Vec::from_iter(paging.entries().iter().map(|entry| &entry.rules)),
+        None => Vec::from_iter(own.into_iter().flat_map(|own| own.entries.iter())),
+    };
+    if !entries.is_empty() && entries.iter().all(|entry| entry.drops(labels)) {
+        "Relabeling drops it for every Alertmanager.".to_owned()
+    } else {
+        "tocsin forwards it to Alertmanager, and has not read Alertmanager's routes.".to_owned()
+    }
+}
+
+/// A sentence about each of tocsin's own routing trees.
+fn routed_to(labels: &LabelSet, own: &Plan, paging: Option<&Paging>) -> Vec<String> {
+    let sentence = |&root: &Root| {
+        let matched = own.routes.matching_in(root, labels).into_iter();
+        let routes = Vec::from_iter(matched.filter_map(|route| own.routes.get(route)));
+        let is_discarded = routes.iter().all(|route| discards(own, &route.options.receiver));
+        let receivers = routes.iter().map(|route| {
             let name = &route.options.receiver;
             format!("{name}{}", if discards(own, name) { " (no integrations)" } else { "" })
         });
         let receivers = Vec::from_iter(receivers).join(", ");
-        sentences.push(if root == Root::Second {
-            format!("The local routes send it to {receivers}.")
-        } else if !gets(own, labels, paging) {
-            "The backup does not cover it, because it pages no one.".to_owned()
-        } else if own.has_backup() {
-            format!("The backup covers it: if Alertmanager fails, tocsin routes it to {receivers}.")
-        } else {
-            format!("tocsin routes it to {receivers}.")
-        });
-    }
-    sentences
+
+        Some(match routes.first()?.options.role {
+            Role::Standalone => format!("tocsin routes it to {receivers}."),
+            Role::Local(_) => format!("The local routes send it to {receivers}."),
+            Role::Backup(_) if !gets(own, labels, paging) => {
+                "The backup does not cover it, because it pages no one.".to_owned()
+            }
+            Role::Backup(_) if is_discarded => {
+                format!("The backup does not cover it, because its routes lead to {receivers}.")
+            }
+            Role::Backup(_) => format!(
+                "The backup covers it: if Alertmanager fails, tocsin routes it to {receivers}."
+            ),
+        })
+    };
+    own.roots().iter().filter_map(sentence).collect()
 }
 
 fn discards(plan: &Plan, receiver: &str) -> bool {
