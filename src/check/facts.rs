@@ -106,6 +106,8 @@ pub(super) struct Traffic {
     pub(super) has_direct_path: bool,
     pub(super) alertmanagers: usize,
     pub(super) accepting: usize,
+    /// The discovered targets that get no alerts.
+    pub(super) dropped: usize,
     /// The longest backlog of an Alertmanager that accepts nothing. A sum would count an alert once
     /// for each replica.
     pub(super) pending: u64,
@@ -128,6 +130,7 @@ impl Traffic {
                 .is_some_and(|it| it.observed.borrow().has_direct_path()),
             alertmanagers: forwarding.queues.len(),
             accepting: accepting.len(),
+            dropped: daemon.manager.alertmanagers().dropped.len(),
             pending: blocked.map(|(_, balance)| balance.pending).max().unwrap_or(0),
             rejected: usize::try_from(view.missed.refused).unwrap_or(usize::MAX),
         })

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use super::facts::backup_of;
-use super::verdict::{Finding, count};
+use super::verdict::{Finding, Subject, count};
 use super::{common, flags, reloads};
 use crate::config::flags::{identity, key};
 use crate::config::{ClientAuth, Config, FileRole, PrometheusConfig, WebConfig, glob, text_file};
@@ -148,10 +148,8 @@ fn discovery(daemon: &Handle) -> Vec<Finding> {
     }
     let dropped = daemon.manager.alertmanagers().dropped.len();
     if dropped > 0 {
-        findings.push(Finding::ok(format!(
-            "{}; see `tocsin queues`",
-            count(dropped, "dropped target")
-        )));
+        let message = format!("{}; see `tocsin queues`", count(dropped, "dropped target"));
+        findings.push(Finding::ok(message).about(Subject::WorkingMembers));
     }
     findings
 }

@@ -41,7 +41,7 @@ pub(super) fn get(connection: &Connection) -> anyhow::Result<QueuesData> {
 
 fn render(QueuesData { queues, relabel_drops }: &QueuesData) -> String {
     let mut lines = Vec::from_iter(notice(queues));
-    for rule in &queues.targets_dropped_by {
+    for rule in &queues.dropped_target_rules {
         lines.push(format!("Targets are dropped by {rule}."));
     }
     lines.extend(queues.held_entries.iter().map(|error| format!("Held entry: {error}")));

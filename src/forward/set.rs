@@ -75,7 +75,7 @@ pub(super) struct AlertmanagerSet {
     pub(super) alertmanagers: BTreeMap<Arc<str>, Alertmanager>,
     /// The dropped targets, by their URLs before relabeling.
     pub(super) dropped: Vec<Arc<str>>,
-    /// The rules that dropped targets, if none is left.
+    /// The rules that dropped them.
     pub(super) dropped_by: BTreeSet<TargetRule>,
     /// The targets that are not addresses.
     pub(super) errors: Vec<Failure>,
@@ -151,9 +151,6 @@ impl AlertmanagerSet {
         }
 
         synced.errors.extend(self.errors.iter().filter(|it| !known_errors.contains(it)).cloned());
-        if !active.is_empty() {
-            self.dropped_by.clear();
-        }
 
         let (own, active): (BTreeSet<_>, BTreeSet<_>) =
             active.into_iter().partition(|url| is_own(url, listeners));

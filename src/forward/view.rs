@@ -21,6 +21,8 @@ pub struct Discovered {
     pub active: Vec<Arc<str>>,
     /// Targets dropped by relabeling, with their original URLs, and this tocsin's own listeners.
     pub dropped: Vec<Arc<str>>,
+    /// The rules that dropped any of them.
+    pub dropping_rules: BTreeSet<TargetRule>,
     /// The rules that dropped the targets of sets that have none left.
     pub dropped_by: BTreeSet<TargetRule>,
     /// The targets that are not addresses.

@@ -67,12 +67,12 @@ function partDetails({ id, name, findings }, queues, { pagers }) {
   `;
 }
 
-function forwarding({ alertmanagers, undiscovered, droppedTargets = [] }, findings) {
+function forwarding({ alertmanagers, undiscovered, droppedTargets, droppedTargetRules }, findings) {
   const waiting = 'Alerts are pending until an Alertmanager is discovered.';
   return html`
     ${undiscovered > 0 && html`<p class="caution danger">${icon('critical')}${waiting}</p>`}
     ${alertmanagers.length > 0 && alertmanagerTable(alertmanagers, findings)}
-    ${droppedTargets.length > 0 && html`<p class="faint note">Dropped targets: ${nameList(droppedTargets.map(hostOf), 20)}</p>`}
+    ${droppedTargets.length > 0 && html`<p class="faint note">Dropped targets: ${nameList(droppedTargets.map(hostOf), 20)}. ${droppedTargetRules.map(rule => `Dropped by ${rule}. `)}</p>`}
     ${alertmanagers.length > 0 && outcomes(alertmanagers)}
     ${rejectedList(alertmanagers)}
   `;

@@ -51,11 +51,15 @@ fn tocsin(worst: &PartFinding, facts: &Facts) -> Option<String> {
 
 fn alertmanagers(worst: &PartFinding, facts: &Facts) -> Option<String> {
     let (up, all) = (facts.traffic.accepting, facts.traffic.alertmanagers);
+    let dropped = match facts.traffic.dropped {
+        0 => String::new(),
+        dropped => format!(", {dropped} dropped"),
+    };
     if all == 0 {
-        return Some("None found".to_owned());
+        return Some(format!("None found{dropped}"));
     }
     let is_about_count = worst.status == LinkStatus::Ok || worst.member.is_some();
-    is_about_count.then(|| format!("{up} of {all} up"))
+    is_about_count.then(|| format!("{up} of {all} up{dropped}"))
 }
 
 fn pagers(worst: &PartFinding, failing: usize, all: usize) -> Option<String> {

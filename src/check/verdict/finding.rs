@@ -69,7 +69,7 @@ pub(crate) enum Subject {
     DeadSender,
     /// Firing alerts that Alertmanager has not paged for.
     Lapse,
-    /// The Alertmanagers, pagers or receivers that have no problem.
+    /// The Alertmanagers, pagers or receivers that have no problem. The web UI lists them itself.
     WorkingMembers,
     /// Its push URL, and why it accepts no alerts.
     Alertmanager {

@@ -135,13 +135,15 @@ impl Handle {
             view.complete(queue.clone(), entry.flatten())
         };
         let status = self.reloader.status();
-        let dropped = &self.manager.alertmanagers().dropped;
+        let found = self.manager.alertmanagers();
+        let dropped = &found.dropped;
         Queues {
             alertmanagers: queues.iter().map(complete).collect(),
             confirmation: self.confirmation().map(|summary| summary.view()),
             discovery_errors: self.discovery_errors(),
             dropped_targets: dropped.iter().take(MAX_DROPPED).map(ToString::to_string).collect(),
             dropped_target_count: dropped.len(),
+            dropped_target_rules: found.dropping_rules.iter().map(ToString::to_string).collect(),
             targets_dropped_by: self.targets_dropped_by(),
             held_entries: self.prepared.borrow().config.tenant_errors().collect(),
             undiscovered,

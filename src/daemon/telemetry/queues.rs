@@ -100,6 +100,8 @@ pub(crate) struct Queues {
     /// The push URLs of the first dropped targets.
     pub(crate) dropped_targets: Vec<String>,
     pub(crate) dropped_target_count: usize,
+    /// The relabeling rules that dropped them.
+    pub(crate) dropped_target_rules: Vec<String>,
     /// The relabeling rules that leave an entry without Alertmanagers.
     pub(crate) targets_dropped_by: Vec<String>,
     /// Each entry whose alerts wait for its tenant's file, with the error.

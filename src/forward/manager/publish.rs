@@ -23,7 +23,10 @@ impl Manager {
             discovered.healthy.extend(healthy.map(|am| am.tocsin.clone()));
             discovered.active.extend(set.active().map(|am| Arc::clone(&am.destination.url)));
             discovered.dropped.extend(set.dropped.iter().cloned());
-            discovered.dropped_by.extend(set.dropped_by.iter().cloned());
+            discovered.dropping_rules.extend(set.dropped_by.iter().cloned());
+            if set.alertmanagers.is_empty() {
+                discovered.dropped_by.extend(set.dropped_by.iter().cloned());
+            }
             discovered.resolve_timeout = discovered.resolve_timeout.max(set.resolve_timeout);
             discovered.errors.extend(set.errors.iter().cloned());
         }
