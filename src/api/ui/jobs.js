@@ -4,6 +4,7 @@ import { html } from './html.js';
 import { linkHere, linkTo, replaceLink } from './address.js';
 import { findingLine } from './check.js';
 import { ago, distance, number } from './parts.js';
+import { hasHistory } from './settings.js';
 import { now, toMs } from './time.js';
 
 const FIRST_ROWS = 20;
@@ -14,6 +15,7 @@ const FIRST_ROWS = 20;
  * @property {string} matchers
  * @property {string | null} lastRunAt
  * @property {boolean | null} failed
+ * @property {boolean} firing Whether the failure's alert is still firing.
  * @property {string | null} summary That of the failure, with the exit status.
  * @property {string} dueAt
  * @property {boolean} overdue
@@ -41,10 +43,10 @@ export function jobSection(jobs, params) {
 }
 
 /** @param {Job} job */
-function urgency({ overdue, failed, lastRunAt }) {
+function urgency({ overdue, failed, firing, lastRunAt }) {
   if (overdue) return 3;
-  if (failed) return 2;
-  return lastRunAt ? 0 : 1;
+  if (firing) return 2;
+  return lastRunAt && !failed ? 0 : 1;
 }
 
 /** @param {Job} job */
@@ -60,10 +62,14 @@ function jobRow(job) {
 }
 
 /** @param {Job} job */
-function result({ lastRunAt, failed, summary, matchers, overdue }) {
-  if (failed) {
+function result({ lastRunAt, failed, firing, summary, matchers, overdue }) {
+  if (firing) {
     const line = findingLine({ status: 'failed', message: 'Failed' });
     return html`${line}${summary && html`<small><bdi>${summary}</bdi></small>`}<small><a href=${linkTo('alerts', { filter: matchers })}>Show the alert</a></small>`;
+  }
+  if (failed) {
+    const line = findingLine({ status: 'unknown', message: 'Its alert has ended, with no success since' });
+    return html`${line}${hasHistory && html`<small><a href=${linkTo('history', { filter: matchers })}>Show the failure</a></small>`}`;
   }
   if (!lastRunAt) {
     const line = findingLine({ status: 'unknown', message: 'No run seen yet' });

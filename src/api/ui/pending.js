@@ -13,6 +13,7 @@ import { clock } from './time.js';
  * @property {import('./row_labels.js').Labels} labels
  * @property {boolean} resolved
  * @property {boolean} late
+ * @property {boolean} superseded
  * @property {string} pushedAt
  * @property {string[]} alertmanagers
  */
@@ -37,18 +38,19 @@ export function pendingList({ pendingChanges = [], hasMorePending, alertmanagers
  * @param {string[]} active
  * @param {string[]} holding
  */
-function pendingRow({ fingerprint, labels, resolved, late, pushedAt, alertmanagers }, sorted, active, holding) {
+function pendingRow({ fingerprint, labels, resolved, late, superseded, pushedAt, alertmanagers }, sorted, active, holding) {
   const hosts = alertmanagers.filter(url => active.includes(url)).map(hostOf);
   const awaited = nameList(hosts, 2) || 'an Alertmanager to be discovered';
   const isHeld = resolved && hosts.length > 0 && alertmanagers.every(url => holding.includes(url));
   const waiting = `${resolved ? 'Its resolve is waiting' : 'Waiting'} for ${awaited}${late ? '. It has ended, and will be delivered late' : ''}`;
+  const state = superseded ? `Not forwarded: it has ended, so ${awaited} will get only its resolve` : waiting;
   return html`
     <li>
       ${icon('pending')}
       <span>
         <a href=${linkTo('alerts', { alert: fingerprint })}><b>${labels.alertname ?? 'Unnamed alert'}</b></a>
         <span class="labels">${plainLabels(ownLabels(sorted(labels)).slice(0, MAX_LABELS))}</span>
-        <small>${isHeld ? `Its resolve is held on purpose, until ${awaited} has the firing alerts again` : waiting}</small>
+        <small>${isHeld ? `Its resolve is held on purpose, until ${awaited} has the firing alerts again` : state}</small>
       </span>
       <time datetime=${pushedAt} title="Last push">${clock(pushedAt)}</time>
     </li>

@@ -12,9 +12,11 @@ use super::params::filter;
 use crate::api::http::query::{Query, run_query};
 use crate::api::http::response::{self, Response};
 use crate::check::CheckHandle;
-use crate::daemon::{Handle, JobStatus, Queues};
+use crate::daemon::{Handle, JobStatus, Queues, clock};
 use crate::engine::{PendingChange, StatusView};
-use crate::model::{Change, MatcherMode, Timestamp, printable_line, truncate_for_display};
+use crate::model::{
+    Change, MatcherMode, Timestamp, hash_labels, printable_line, truncate_for_display,
+};
 use crate::net::blocking::run_blocking;
 use crate::views::explain::{RelabelDrop, RelabelDrops};
 
@@ -103,19 +105,23 @@ pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<
     let mut body = json!({ "status": "success", "data": data });
     let jobs = daemon.jobs().await;
     let has_failure = jobs.iter().any(|job| job.has_failed == Some(true));
-    let live = if has_failure { daemon.live().await } else { None };
-    body["data"]["expectedAlerts"] =
-        run_blocking(|| jobs.iter().map(|job| job_json(job, live.as_deref())).collect());
+    let lists_pending = Query::new(query).boolean("pending", false);
+    let live = if has_failure || lists_pending { daemon.live().await } else { None };
+    body["data"]["expectedAlerts"] = run_blocking(|| {
+        let listed = live.as_ref().map(StatusView::with_kept_events);
+        jobs.iter().map(|job| job_json(job, listed.as_deref())).collect()
+    });
 
     // This scans the store, which a health check should not pay for.
-    if Query::new(query).boolean("pending", false) {
+    if let Some(live) = live.filter(|_| lists_pending) {
         let mut changes = daemon.pending_changes(MAX_SORTED_CHANGES).await;
-        run_blocking(|| {
+        let waiting = run_blocking(|| {
             changes
                 .sort_by_cached_key(|it| (it.change == Change::Resolved, Severity::of(&it.alert)));
+            live.pending_hashes()
         });
         let listed = changes.iter().take(MAX_PENDING_CHANGES);
-        body["data"]["pendingChanges"] = listed.map(pending_json).collect();
+        body["data"]["pendingChanges"] = listed.map(|it| pending_json(it, &waiting)).collect();
         body["data"]["hasMorePending"] = json!(changes.len() > MAX_PENDING_CHANGES);
     }
     response::json(StatusCode::OK, format!("{body}\n"))
@@ -124,28 +130,32 @@ pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<
 fn job_json(job: &JobStatus, live: Option<&StatusView>) -> Value {
     let firing =
         live.filter(|_| job.has_failed == Some(true)).into_iter().flat_map(|it| &it.alerts);
-    let own = firing
-        .map(|it| &it.alert)
-        .filter(|alert| job.matchers.matches(&alert.labels) && !alert.summary().is_empty());
-    let summary =
-        own.max_by_key(|alert| alert.updated_at).map(|it| truncate_for_display(it.summary()));
+    let own = firing.map(|it| &it.alert).filter(|alert| job.matchers.matches(&alert.labels));
+    let latest = own.max_by_key(|alert| (!alert.summary().is_empty(), alert.updated_at));
+    let summary = latest.map(|it| truncate_for_display(it.summary())).filter(|it| !it.is_empty());
     json!({
         "name": job.name,
         "matchers": job.matchers.to_string(),
         "lastRunAt": job.last_run_at.map(Timestamp::to_rfc3339_millis),
         "failed": job.has_failed,
+        "firing": latest.is_some(),
         "summary": summary,
         "dueAt": job.due_at.to_rfc3339_millis(),
         "overdue": job.is_overdue,
     })
 }
 
-fn pending_json(PendingChange { alert, change, is_late, alertmanagers }: &PendingChange) -> Value {
+/// `waiting` has the label hashes of the firings that History and the report call Waiting.
+fn pending_json(pending: &PendingChange, waiting: &HashSet<u64>) -> Value {
+    let PendingChange { alert, change, is_late, alertmanagers } = pending;
+    let has_ended = alert.is_resolved_at(clock::now());
+    let is_given_up = has_ended && !waiting.contains(&hash_labels(&alert.labels));
     json!({
         "fingerprint": alert.fingerprint(),
         "labels": alert.labels.shortened(),
         "resolved": *change == Change::Resolved,
         "late": is_late,
+        "superseded": *change == Change::Firing && is_given_up,
         "pushedAt": alert.updated_at.to_rfc3339_millis(),
         "alertmanagers": alertmanagers,
     })

@@ -17,8 +17,7 @@ pub struct PendingChange {
 }
 
 impl Engine {
-    /// Up to `limit` pending changes, with firings before resolves. A resolve that waits behind its
-    /// own firing is left out.
+    /// Up to `limit` pending changes, with firings before resolves.
     #[must_use]
     pub fn pending_changes(&self, now: Timestamp, limit: usize) -> Vec<PendingChange> {
         let destinations = self.ledger.destinations().iter();
@@ -34,11 +33,7 @@ impl Engine {
                     return found;
                 }
 
-                let waiting = behind.iter().filter(|state| {
-                    let progress = state.progress(slot);
-                    progress.is_pending(change)
-                        && (change == Change::Firing || !progress.is_pending(Change::Firing))
-                });
+                let waiting = behind.iter().filter(|state| state.progress(slot).is_pending(change));
                 let mut urls = Vec::from_iter(waiting.map(|it| Arc::clone(&it.destination.url)));
                 if !urls.is_empty() {
                     urls.retain(|url| !url.is_empty());
