@@ -16,10 +16,8 @@ use super::selector::selector;
 use super::terminal::Screen;
 use super::time::{Since, parse_since, parse_time};
 use crate::history::Zone;
-use crate::model::{self, PageOutcome, format_duration, printable, printable_line};
+use crate::model::{self, Outcome, PageOutcome, format_duration, printable, printable_line};
 use crate::views::report::response::{self, Named, NamedFirings, PagedRow, Pair, Problem};
-
-const CHAT_COUNTS: &str = "Messages to chat count as pages. --receiver selects one pager.";
 
 /// Summarize pages, noisy alerts and failed deliveries for an on-call review.
 ///
@@ -103,10 +101,9 @@ impl Layout<'_> {
             (self.time(&report.since), self.time(&report.until), &report.time_zone);
         let mark = if self.is_markdown { "# " } else { "" };
 
-        // Without named pagers, every notification is a page.
-        let (pages, more) = match &report.paging {
-            Some(paging) => (&paging.pages, &paging.more),
-            None => (&report.pages, &report.more.pages),
+        let (unit, pages, more) = match &report.paging {
+            Some(paging) => ("Pages", &paging.pages, &paging.more),
+            None => ("Notifications", &report.pages, &report.more.pages),
         };
         let named = |rows: &[Named]| {
             Vec::from_iter(rows.iter().map(|row| counts(self.quote(&row.name), row.pages)))
@@ -124,13 +121,14 @@ impl Layout<'_> {
             self.firings("Reached no one", &report.unreached, report.more.unreached),
             first,
             second,
-            self.not_forwarded(),
+            self.firings("Not forwarded", &report.not_forwarded, report.more.not_forwarded),
+            self.firings("Waiting", &report.waiting, report.more.waiting),
             self.forwarded_late(),
             self.outages(),
             self.figures(["Total", "This period"], self.totals(), 0),
             self.notes(),
-            self.figures(["Receiver", "Pages"], named(&pages.receivers), more.receivers),
-            self.figures(["Alert", "Pages"], named(&pages.alerts), more.alerts),
+            self.figures(["Receiver", unit], named(&pages.receivers), more.receivers),
+            self.figures(["Alert", unit], named(&pages.alerts), more.alerts),
             self.figures(["Flapping alert", "Flaps"], flapping.collect(), report.more.flapping),
             self.figures(["Escalation", "Count"], escalations.collect(), report.more.escalations),
         ];
@@ -141,10 +139,7 @@ impl Layout<'_> {
 
     /// A note can have an alert's or a receiver's name in it.
     fn notes(self) -> String {
-        let has_chat = self.report.paging.is_none() && self.report.pages.receivers.len() > 1;
-        let notes = self.report.notes.iter().map(String::as_str);
-        let notes = notes.chain(has_chat.then_some(CHAT_COUNTS));
-        notes.map(|note| format!("- {}\n", self.quote(note))).collect()
+        self.report.notes.iter().map(|note| format!("- {}\n", self.quote(note))).collect()
     }
 
     /// The tables that answer what was missed.
@@ -180,15 +175,6 @@ impl Layout<'_> {
         ]
     }
 
-    /// With outcomes, the first table already has those that should have paged.
-    fn not_forwarded(self) -> String {
-        let response::Report { not_forwarded, should_have_paged: None, more, .. } = self.report
-        else {
-            return String::new();
-        };
-        self.firings("Not forwarded", not_forwarded, more.not_forwarded)
-    }
-
     fn firings(self, heading: &str, rows: &[NamedFirings], more: usize) -> String {
         let rows = rows.iter().map(|row| {
             vec![self.quote(&row.alertname), row.firings.to_string(), self.time(&row.last_at)]
@@ -199,9 +185,7 @@ impl Layout<'_> {
     /// In text, a row's reason is below it.
     fn paged(self, rows: &[PagedRow], more: usize) -> String {
         let cells = rows.iter().map(|row| {
-            let late = row.answer.as_ref().filter(|it| it.late_seconds.is_some());
-            let outcome = late
-                .map_or_else(|| outcome_label(row.outcome.outcome.name()), |it| it.name.clone());
+            let outcome = row.answer.as_ref().map(|it| it.name.clone()).unwrap_or_default();
             let firings = row.firings.to_string();
             let mut cells =
                 vec![self.quote(&row.alertname), firings, self.time(&row.last_at), outcome];
@@ -292,30 +276,29 @@ impl Layout<'_> {
 
     /// A total that is empty in both periods is left out, unless it says that no page was lost.
     fn totals(self) -> Vec<Figures> {
-        let response::Report { totals, paging, page_outcomes, should_have_paged, .. } = self.report;
-        let outcomes = page_outcomes.iter().flatten();
-        let mut rows = Vec::from_iter(outcomes.map(|(it, pair)| (outcome_label(it.name()), *pair)));
+        let response::Report { totals, paging, answers, should_have_paged, .. } = self.report;
+        let mut rows = Vec::from_iter(answers.iter().map(|it| (it.name.clone(), it.firings)));
 
-        let name = if rows.is_empty() { "Pages" } else { "Recorded pages" };
         let mut add = |name: &str, pair: Pair| rows.push((name.to_owned(), pair));
-        add(name, paging.as_ref().map_or(totals.pages, |paging| paging.totals.pages));
-        if paging.is_some() {
-            add("All notifications", totals.pages);
+        if let Some(paging) = paging {
+            add("Pages, with repeats", paging.totals.pages);
         }
+        add("Notifications", totals.pages);
         add("Escalations", totals.escalations);
         if should_have_paged.is_none() {
             add("Late", totals.late);
             add("Not delivered", totals.undelivered);
         }
         add("Not forwarded", totals.not_forwarded);
+        add("Waiting", totals.waiting);
         add("Reached no one", totals.unreached);
         add("Firings", totals.firings);
         add("Flaps", totals.flaps);
         add("Acknowledged firings", totals.acknowledged);
 
-        let lost = [outcome_label(PageOutcome::Missed.name()), "Not delivered".to_owned()];
+        let lost = [Outcome::Missed.name(), "Not delivered"];
         rows.retain(|(name, pair)| {
-            pair.current.max(pair.previous) > Some(0) || lost.contains(name)
+            pair.current.max(pair.previous) > Some(0) || lost.contains(&name.as_str())
         });
         let mut rows = Vec::from_iter(rows.into_iter().map(|(name, pair)| counts(name, pair)));
 
@@ -387,12 +370,6 @@ fn why(row: &PagedRow) -> Option<String> {
         .then(|| alert.unwrap_or_default() + &row.outcome.reason + &author.unwrap_or_default())
 }
 
-/// Turns `backup_paged` into `Backup paged`.
-fn outcome_label(name: &str) -> String {
-    let (first, rest) = name.split_at_checked(1).unwrap_or_default();
-    first.to_uppercase() + &rest.replace('_', " ")
-}
-
 fn counts(name: String, Pair { current, previous }: Pair) -> Figures {
     (name, [current, previous].map(|count| count.map(|count| count.to_string())))
 }
@@ -443,10 +420,11 @@ mod tests {
             })
         };
         let named = |name| json!({ "name": name, "pages": pair(1) });
+        let answer = |name: &str, count| json!({ "outcome": name.to_lowercase(), "name": name, "firings": pair(count) });
         let report = json!({
             "notes": ["The history begins at 2027-03-09 14:02 CET, so this period is incomplete and the previous one is unknown."],
             "shouldHavePaged": names.map(paged),
-            "pageOutcomes": { "missed": pair(0), "paged": pair(3), "unknown": pair(0) },
+            "answers": [answer("Missed", 0), answer("Paged", 3), answer("Unknown", 0)],
             "totals": { "pages": pair(20), "firings": pair(20), "flaps": pair(0) },
             "paging": {
                 "totals": { "pages": pair(3) }, "hours": vec![pair(1); 24],

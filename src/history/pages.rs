@@ -1,7 +1,7 @@
 //! What counts as a page, for `explain`, `report` and the web UI's strips alike.
 //!
-//! A *page* is a delivered notification that had a firing alert, by tocsin, a peer or an
-//! Alertmanager. A receiver with several integrations is paged once per flush.
+//! A *page* is a delivered notification that had a firing alert, and went to a pager or to the
+//! backup. A receiver with several integrations is paged once per flush.
 
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ pub struct Page {
     pub receiver: String,
     pub integration: String,
     pub sender: Sender,
+    pub is_backup: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -48,14 +49,15 @@ pub(crate) struct PagePart<'a> {
     pub(crate) receiver: &'a str,
     pub(crate) integration: &'a str,
     pub(crate) sender: Sender,
+    pub(crate) is_backup: bool,
     /// A hash of the firing alerts.
     pub(crate) alerts: u64,
 }
 
 impl PagePart<'_> {
-    /// Returns false if it is an Alertmanager's, for an integration that is not one of the `pagers`.
+    /// Returns true if it is the backup's, or for one of the `pagers`.
     pub(crate) fn is_to(&self, pagers: &Pagers) -> bool {
-        self.sender != Sender::Alertmanager || is_pager(pagers, self.receiver, self.integration)
+        self.is_backup || is_pager(pagers, self.receiver, self.integration)
     }
 }
 
@@ -74,13 +76,14 @@ impl Page {
             receiver: row.receiver.clone(),
             integration: row.integration.clone(),
             sender: Sender::of(row.outcome, &row.why),
+            is_backup: row.backup,
         })
     }
 
     /// A page is looked up for one alert, so the others make no difference.
     pub(crate) fn part(&self) -> PagePart<'_> {
-        let Self { at, receiver, integration, sender } = self;
-        PagePart { at: *at, receiver, integration, sender: *sender, alerts: 0 }
+        let &Self { at, ref receiver, ref integration, sender, is_backup } = self;
+        PagePart { at, receiver, integration, sender, is_backup, alerts: 0 }
     }
 }
 

@@ -54,10 +54,13 @@ pub enum NotificationOutcome {
     Missed,
     PossiblyMissed,
     ProbablyPaged,
+    /// tocsin is still trying to forward it.
+    Waiting,
     NotForwarded,
-    /// A firing without a notification, which an Alertmanager accepted.
+    ForwardedLate,
+    /// A firing that no other entry lists, which an Alertmanager accepted.
     Forwarded,
-    /// Any other firing without a notification.
+    /// Any other such firing.
     Fired,
     /// An alert that tocsin did not accept.
     Dropped,
@@ -65,7 +68,7 @@ pub enum NotificationOutcome {
 
 impl NotificationOutcome {
     /// In the order of the discriminants.
-    pub(super) const ALL: [Self; 28] = [
+    pub(super) const ALL: [Self; 30] = [
         Self::Pending,
         Self::Notified,
         Self::Resolved,
@@ -90,7 +93,9 @@ impl NotificationOutcome {
         Self::Missed,
         Self::PossiblyMissed,
         Self::ProbablyPaged,
+        Self::Waiting,
         Self::NotForwarded,
+        Self::ForwardedLate,
         Self::Forwarded,
         Self::Fired,
         Self::Dropped,
@@ -123,7 +128,9 @@ impl NotificationOutcome {
             Self::Missed => "missed",
             Self::PossiblyMissed => "possibly_missed",
             Self::ProbablyPaged => "probably_paged",
+            Self::Waiting => "waiting",
             Self::NotForwarded => "not_forwarded",
+            Self::ForwardedLate => "forwarded_late",
             Self::Forwarded => "forwarded",
             Self::Fired => "fired",
             Self::Dropped => "dropped",

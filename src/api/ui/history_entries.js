@@ -41,8 +41,10 @@ export const OUTCOMES = {
   possibly_missed: 'Possibly missed',
   probably_paged: 'Probably paged',
   not_forwarded: 'Not forwarded',
+  waiting: 'Waiting',
+  forwarded_late: 'Forwarded late',
   forwarded: 'Forwarded',
-  fired: 'No notification seen',
+  fired: 'Fired',
   dropped: 'Dropped',
   notified: 'Notified',
   resolved: 'Resolved',
@@ -62,6 +64,23 @@ export const OUTCOMES = {
   alertmanager_muted: 'Alertmanager muted',
   alertmanager_no_integrations: 'No integrations',
   alertmanager_unknown: 'Unknown',
+};
+/**
+ * The icons that are not named like their outcome.
+ * @type {Record<string, string>}
+ */
+const PICTURES = {
+  missed: 'failed',
+  possibly_missed: 'failed',
+  probably_paged: 'resolved',
+  not_forwarded: 'failed',
+  waiting: 'pending',
+  forwarded_late: 'warning',
+  forwarded: 'sent',
+  fired: 'none',
+  alertmanager_overdue: 'failed',
+  alertmanager_excluded: 'failed',
+  alertmanager_misrouted: 'failed',
 };
 /** The `reason` of these outcomes is not about what muted the alert. */
 const ATTEMPTED = ['notified', 'resolved', 'failed', 'alertmanager_notified', 'alertmanager_resolved'];
@@ -108,11 +127,6 @@ export function entryRows(entries, params) {
 }
 
 /** @param {Entry} entry */
-function isWaiting({ outcome, why }) {
-  return outcome === 'not_forwarded' && why === 'waiting';
-}
-
-/** @param {Entry} entry */
 function leadingAlert(entry) {
   return entry.names[0] ?? entry;
 }
@@ -135,10 +149,9 @@ function entryLabels(entry, sorted) {
  * @param {ReturnType<typeof differingFirst>} sorted
  */
 function entryRow(entry, params, sorted) {
-  const { at } = entry;
-  const outcome = isWaiting(entry) ? 'pending' : entry.outcome;
+  const { at, outcome } = entry;
   // At the time of the flush, the outcome was still open.
-  const time = isWaiting(entry) || entry.why === 'firing' ? null : entry.answeredAt;
+  const time = outcome === 'waiting' || entry.why === 'firing' ? null : entry.answeredAt;
   const alert = leadingAlert(entry).fingerprint;
   const isCurrent = params.get('alert') === alert && params.get('time') === time;
   const labels = html`<span class="labels">${plainLabels(entryLabels(entry, sorted))}</span>`;
@@ -147,7 +160,7 @@ function entryRow(entry, params, sorted) {
     <li class=${outcome}>
       <a data-row href=${linkTo('history', params, { alert, time })} aria-current=${isCurrent ? 'true' : null}>
         <time datetime=${at}>${clock(at)}</time>
-        ${icon(outcome.replace('alertmanager_', '').replace(/(possibly_)?missed|not_forwarded|overdue|excluded|misrouted/, 'failed').replace('probably_paged', 'resolved').replace('forwarded', 'sent').replace('fired', 'none'))}
+        ${icon(PICTURES[outcome] ?? outcome.replace('alertmanager_', ''))}
         <span class="what">
           <span class=${isMixed ? 'mixed' : null}>${alertNames(entry)}${!isMixed && labels}</span>
           <span class="faint">${isMixed && labels}<bdi>${leadingSummary(entry)}</bdi></span>
@@ -170,10 +183,15 @@ function result(entry) {
     times && `${number(times)} times since ${clock(firstAt)}`,
   ];
   return html`
-    <span title=${targets(entry).join(', ')}>${isWaiting(entry) ? 'Waiting' : (entry.answer?.name ?? OUTCOMES[outcome] ?? outcome)}${entry.receivers.length > 0 && ': '}<b>${nameList(targets(entry), 3)}</b></span>
+    <span title=${targets(entry).join(', ')}>${title(entry)}${entry.receivers.length > 0 && ': '}<b>${nameList(targets(entry), 3)}</b></span>
     <small>${details.filter(Boolean).join(' · ')}</small>
     <small class="error">${problem(entry)}</small>
   `;
+}
+
+/** @param {Entry} entry */
+function title({ outcome, why, answer }) {
+  return outcome === 'forwarded_late' ? why : (answer?.name ?? OUTCOMES[outcome] ?? outcome);
 }
 
 /**

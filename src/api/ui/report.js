@@ -12,7 +12,7 @@ import { fieldHints, readField, resetFields } from './search.js';
 import { seesNotifications } from './settings.js';
 import { HOUR, duration, minute, now, toMs, zone } from './time.js';
 import { timeField } from './time_field.js';
-import { PAGE_OUTCOMES } from './verdict.js';
+import { answerPicture } from './verdict.js';
 
 /**
  * @typedef {import('./report_charts.js').Pair} Pair
@@ -33,16 +33,20 @@ import { PAGE_OUTCOMES } from './verdict.js';
  * @property {string[]} pagedInstead
  * @property {boolean} [pager] False if pagers are named and this integration is not one.
  *
- * @typedef {import('./verdict.js').Outcome & { alertname: string, firings: number, lastAt: string, examples: { labels: Labels }[], answer: { name: string, lateSeconds?: number }, silencedBy?: string }} Paged
+ * @typedef {{ alertname: string, firings: number, lastAt: string, examples: { labels: Labels }[], answer: { outcome: string, name: string, tone: string, reason: string }, silencedBy?: string }} Paged
  * @typedef {{ at: string, receiver: string, alertname: string, alerts: number }} FallbackPage
  * @typedef {{ pager: string, since: string, until: string | null, firings: number }} PagerOutage
- * @typedef {{ alertname: string, firings: number, lastAt: string, lateSeconds: number }} Late
+ * @typedef {{ alertname: string, firings: number, lastAt: string }} Firings
+ * @typedef {Firings & { lateSeconds: number }} Late
  * @typedef {{ alertmanager: string, others?: string[], since: string, until: string | null, ongoing: boolean, error: string }} Outage
  *
  * @typedef {object} Report
  * @property {Pick<Report, 'totals' | 'hours' | 'receivers' | 'alerts' | 'more'>} [paging] Only the pagers and the fallback.
  * @property {Outage[]} [outages]
  * @property {PagerOutage[]} pagerOutages
+ * @property {Firings[]} unreached
+ * @property {Firings[]} notForwarded
+ * @property {Firings[]} waiting
  * @property {Late[]} forwardedLate
  * @property {FallbackPage[]} fallbackPages
  * @property {string} since
@@ -58,6 +62,7 @@ import { PAGE_OUTCOMES } from './verdict.js';
  * @property {Problem[]} problems
  * @property {Paged[]} [shouldHavePaged]
  * @property {Record<string, Pair>} [pageOutcomes] Firings by outcome.
+ * @property {{ outcome: string, name: string, firings: Pair }[]} answers The same firings by their answer.
  * @property {Record<string, number>} more How many rows each list omits.
  */
 
@@ -73,18 +78,20 @@ const OUTCOME_TONES = { missed: 'bad', backup_paged: 'late', unknown: 'late', pa
 const seconds = value => duration(value * 1000);
 /** @type {{ field: string, name: string, hint?: string, tone?: string, format?: (value: number) => string }[]} */
 const TOTALS = [
-  { field: 'pages', name: 'Pages', hint: 'Delivered notifications of firing alerts, including repeats' },
-  { field: 'notifications', name: 'All notifications', hint: 'Pages, and notifications to receivers that are not pagers' },
+  { field: 'paged', name: 'Pages, with repeats', hint: 'Notifications to the pagers and the backup' },
+  { field: 'pages', name: 'Notifications', hint: 'Delivered notifications of firing alerts, including repeats' },
   { field: 'undelivered', name: 'Not delivered', tone: 'bad' },
   { field: 'late', name: 'Late', hint: 'First pages that were over 1m late', tone: 'late' },
   { field: 'escalations', name: 'Escalations' },
   { field: 'notForwarded', name: 'Not forwarded', hint: 'Firings that no Alertmanager accepted', tone: 'bad' },
+  { field: 'waiting', name: 'Waiting', hint: 'Firings that tocsin is still trying to forward', tone: 'late' },
+  { field: 'unreached', name: 'Reached no one', hint: 'Firings that no pager and no local receiver got', tone: 'bad' },
   { field: 'firings', name: 'Firings' },
   { field: 'flaps', name: 'Flaps', hint: 'An alert fired again within 30m of resolving' },
   { field: 'acknowledged', name: 'Acknowledged' },
   { field: 'medianSecondsToAcknowledge', name: 'Time to acknowledge', hint: 'The median', format: seconds },
 ];
-const FORWARDER_TOTALS = TOTALS.filter(({ field }) => ['notForwarded', 'firings', 'flaps'].includes(field));
+const FORWARDER_TOTALS = TOTALS.filter(({ field }) => ['notForwarded', 'waiting', 'firings', 'flaps'].includes(field));
 
 // The view counts as loaded only with its style sheet.
 await loadStyles('report.css');
@@ -203,7 +210,8 @@ function periodFields(params) {
 function content(data, isWaiting, params) {
   const { since, until, paging, pageOutcomes } = data;
   const { hours, ...paged } = paging ?? data;
-  const totals = paging ? { ...data.totals, pages: paging.totals.pages, notifications: data.totals.pages } : data.totals;
+  const totals = { ...data.totals, ...(paging && { paged: paging.totals.pages }) };
+  const unit = paging ? 'Pages' : 'Notifications';
   const more = { ...data.more, ...paged.more };
   /** @param {Record<string, string>} filters */
   const history = filters => linkTo('history', { since, at: until, ...filtersOf(params), ...filters });
@@ -230,31 +238,32 @@ function content(data, isWaiting, params) {
   const hasHours = hours.some(({ current, previous }) => current || previous);
   // Without the log, the Alertmanagers' notifications are not counted, and 0 pages would be false.
   const hasPages = seesNotifications && (!pageOutcomes?.probably_paged.current || Boolean(pageOutcomes.paged.current));
-  const hidden = [...(pageOutcomes ? ['late', 'undelivered'] : []), ...(hasPages ? [] : ['pages', 'notifications'])];
+  const hidden = [...(pageOutcomes ? ['late', 'undelivered'] : []), ...(hasPages ? [] : ['paged', 'pages'])];
   return html`
     <div class="report" aria-busy=${isWaiting}>
       <p class="legend">
         <span class="current">${dayAndTime(since)} to ${dayAndTime(until)}</span>
         <span class="previous">Previous ${duration(toMs(until) - toMs(since), 1)}</span>
       </p>
-      ${pageOutcomes && outcomeTiles(pageOutcomes)}
+      ${pageOutcomes && outcomeTiles(data.answers)}
+      ${firingCard('Reached no one', 'failed', data.unreached, data.more.unreached)}
       ${failures(data)}
       ${data.notes.map(note => html`<p class="caution">${icon('info')}${note}</p>`)}
       <dl class="totals">${(seesNotifications ? TOTALS : FORWARDER_TOTALS).map(total => !hidden.includes(total.field) && tile(total, totals))}</dl>
-      ${hasPages && card(`Pages by hour of day (${data.timeZone})`, hasHours && hourChart(hours), totals.pages)}
+      ${hasPages && card(`${unit} by hour of day (${data.timeZone})`, hasHours && hourChart(hours, unit), totals.pages)}
       <div class="pair">
-        ${hasPages && card('Alerts that paged most', alerts.length > 0 && barTable('Alert', 'Pages', alerts), totals.pages, more.alerts)}
+        ${hasPages && card(`${unit} by alert`, alerts.length > 0 && barTable('Alert', unit, alerts), totals.pages, more.alerts)}
         ${card('Flapping alerts', flapping.length > 0 && barTable('Alert', 'Flaps', flapping), totals.flaps, more.flapping)}
-        ${hasPages && card('Pages by receiver', receivers.length > 0 && barTable('Receiver', 'Pages', receivers), totals.pages, more.receivers)}
+        ${hasPages && card(`${unit} by receiver`, receivers.length > 0 && barTable('Receiver', unit, receivers), totals.pages, more.receivers)}
         ${seesNotifications && card('Escalations', escalations.length > 0 && barTable('Rule', 'Count', escalations), totals.escalations, more.escalations)}
       </div>
     </div>
   `;
 }
 
-/** @param {Record<string, Pair>} counts */
-function outcomeTiles(counts) {
-  const tiles = Object.entries(PAGE_OUTCOMES).map(([field, { name }]) => tile({ field, name, tone: OUTCOME_TONES[field] }, counts));
+/** @param {Report['answers']} answers */
+function outcomeTiles(answers) {
+  const tiles = answers.map(({ outcome, name, firings }) => tile({ field: outcome, name, tone: OUTCOME_TONES[outcome] }, { [outcome]: firings }));
   return html`<dl class="totals by-outcome">${tiles}</dl>`;
 }
 
@@ -262,8 +271,10 @@ function outcomeTiles(counts) {
  * What was not delivered, which a review starts with.
  * @param {Report} data
  */
-function failures({ shouldHavePaged, problems, outages = [], pagerOutages, forwardedLate, fallbackPages, totals, more }) {
+function failures({ shouldHavePaged, problems, outages = [], pagerOutages, notForwarded, waiting, forwardedLate, fallbackPages, totals, more }) {
   const outageCard = html`
+    ${firingCard('Not forwarded', 'failed', notForwarded, more.notForwarded)}
+    ${firingCard('Waiting', 'pending', waiting, more.waiting)}
     ${forwardedLate.length > 0 && card('Forwarded late', rows(forwardedLate.map(lateRow)), totals.firings, more.forwardedLate)}
     ${outages.length > 0 && card('Alertmanager outages', rows(outages.map(outageRow)), totals.pages, more.outages)}
     ${pagerOutages.length > 0 && card('Pager outages', rows(pagerOutages.map(pagerOutageRow)), totals.pages)}
@@ -280,6 +291,19 @@ function failures({ shouldHavePaged, problems, outages = [], pagerOutages, forwa
     ${others.length > 0 && card('Other failures', rows(others.map(problemRow)), totals.undelivered)}
     ${outageCard}
   `;
+}
+
+/**
+ * @param {string} title
+ * @param {string} picture
+ * @param {Firings[]} list
+ * @param {number} omitted
+ */
+function firingCard(title, picture, list, omitted) {
+  const items = list.map(({ alertname, firings, lastAt }) =>
+    listRow(picture, lastAt, alertCell({ at: lastAt, alertname, alerts: firings }, 'firing'), [title]),
+  );
+  return list.length > 0 && card(title, rows(items), { current: list.length, previous: null }, omitted);
 }
 
 /** @param {unknown[]} items */
@@ -357,7 +381,7 @@ function tile({ field, name, hint, tone, format = number }, totals) {
   if (!(field in totals)) return null;
   const { current, previous } = totals[field];
   if (!current && !previous && tone !== 'bad') return null;
-  if (field === 'notForwarded' && current === null) return null;
+  if (['notForwarded', 'unreached'].includes(field) && current === null) return null;
   const p90 = field === 'medianSecondsToAcknowledge' && current !== null && totals.p90SecondsToAcknowledge;
   return html`
     <div title=${hint}>
@@ -386,10 +410,9 @@ function card(title, body, total, omitted = 0) {
 }
 
 /** @param {Paged} row */
-function pagedRow({ pageOutcome, pageTone, pageReason, alertname, firings, lastAt, examples, answer, silencedBy }) {
-  const { name, picture } = PAGE_OUTCOMES[pageOutcome];
+function pagedRow({ alertname, firings, lastAt, examples, answer, silencedBy }) {
   const subject = alertCell({ at: lastAt, alertname, alerts: firings }, 'firing', firings === 1 ? examples[0]?.labels : undefined);
-  return listRow(picture, lastAt, subject, [html`<b>${answer.lateSeconds ? answer.name : name}</b>`, [withCode(pageReason), silencedBy && ` ${silencedBy} created it.`]], pageTone);
+  return listRow(answerPicture(answer), lastAt, subject, [html`<b>${answer.name}</b>`, [withCode(answer.reason), silencedBy && ` ${silencedBy} created it.`]], answer.tone);
 }
 
 /** @param {Problem} problem */

@@ -51,8 +51,9 @@ export function barTable(subject, unit, rows) {
 /**
  * A pair of columns for each hour of the day.
  * @param {Pair[]} hours
+ * @param {string} unit What it counts, as a heading.
  */
-export function hourChart(hours) {
+export function hourChart(hours, unit) {
   // An even top gives the middle grid line a whole number.
   const step = 2 * 10 ** Math.max(0, Math.floor(Math.log10(largest(hours) / 4)));
   const top = Math.ceil(largest(hours) / step) * step;
@@ -74,20 +75,23 @@ export function hourChart(hours) {
   };
   const rows = hours.map((pair, hour) => ({ name: hourName(hour), pair }));
   return html`
-    <div class="hour-chart" role="img" aria-label=${describeHours(hours)}>
+    <div class="hour-chart" role="img" aria-label=${describeHours(hours, unit.toLowerCase())}>
       <p>${[top, top / 2, 0].map(value => html`<small>${number(value)}</small>`)}</p>
       ${hours.map(column)}
     </div>
-    <details><summary>Show as a table</summary>${barTable('Hour', 'Pages', rows)}</details>
+    <details><summary>Show as a table</summary>${barTable('Hour', unit, rows)}</details>
   `;
 }
 
-/** @param {Pair[]} hours */
-function describeHours(hours) {
+/**
+ * @param {Pair[]} hours
+ * @param {string} unit A plural.
+ */
+function describeHours(hours, unit) {
   const counts = hours.map(({ current }) => current ?? 0);
   const most = Math.max(...counts);
-  if (!most) return 'No pages are recorded in this period.';
-  return `The busiest hour starts at ${hourName(counts.indexOf(most))}, with ${plural(most, 'page')}.`;
+  if (!most) return `No ${unit} are recorded in this period.`;
+  return `The busiest hour starts at ${hourName(counts.indexOf(most))}, with ${plural(most, unit.slice(0, -1))}.`;
 }
 
 /** @param {number} hour */

@@ -78,7 +78,12 @@ const ICONS = { notified: 'notified', forwarded: 'sent', not_forwarded: 'failed'
 function headline({ answer, kind, label, resolveOnly }) {
   if (resolveOnly) return { name: 'Nothing fired', tone: 'green', picture: 'notified' };
   if (!answer) return { name: label[0] + label.slice(1).toLowerCase(), tone: 'amber', picture: kind };
-  return { ...answer, picture: ICONS[answer.outcome] ?? PAGE_OUTCOMES[answer.outcome].picture };
+  return { ...answer, picture: answerPicture(answer) };
+}
+
+/** @param {{ outcome: string }} answer */
+export function answerPicture({ outcome }) {
+  return ICONS[outcome] ?? PAGE_OUTCOMES[/** @type {keyof typeof PAGE_OUTCOMES} */ (outcome)].picture;
 }
 
 /**

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 
 use super::alert_table::who_notifies;
 use super::error::{error_response, history_disabled, history_error, respond, shutting_down};
-use super::params::{filter, has_peers, number, time};
+use super::params::{filter, has_peers, number, pagers, time};
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::{Handle, clock};
-use crate::engine::{Plan, StatusView};
+use crate::engine::{Pagers, Plan, StatusView};
 use crate::history::{
     AlertName, Gap, History, NotificationOutcome, Search, SearchEntry, SearchResult, Zone,
 };
@@ -48,10 +48,10 @@ pub(crate) async fn list(
     let Some(live) = daemon.live().await else { return *shutting_down() };
     let history = daemon.history().cloned();
     let (has_peers, plans) = (has_peers(daemon), daemon.alertmanager_plans());
-    let confirms = daemon.confirmation().is_some();
+    let (confirms, pagers) = (daemon.confirmation().is_some(), pagers(daemon));
     let result = run_filter_query(Query::new(query), move |query| {
         let history = history.ok_or_else(history_disabled)?;
-        let mut body = find(&history, &live, &plans, &query, mode, has_peers)?;
+        let mut body = find(&history, &live, &plans, &query, mode, has_peers, pagers)?;
         body["confirms"] = json!(confirms);
         Ok(body.to_string())
     });
@@ -65,9 +65,10 @@ pub(super) fn find(
     query: &Query,
     mode: MatcherMode,
     has_peers: bool,
+    pagers: Pagers,
 ) -> Result<Value, Box<Response>> {
     let hours = number::<u32>(query, "hours")?.unwrap_or(0).min(MAX_HOURS);
-    let search = Search { has_peers, ..parse_search(query, mode, live, hours)? };
+    let search = Search { has_peers, pagers, ..parse_search(query, mode, live, hours)? };
 
     let gaps = history.gaps().map_err(|error| history_error(&error))?;
     let found = history.search(&search).map_err(|error| history_error(&error))?;
@@ -105,19 +106,16 @@ fn parse_search(
 ) -> Result<Search, Box<Response>> {
     let text =
         |name| query.last(name).map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
-    // Where every page is Alertmanager's or the backup's, other entries show these firings.
-    let lists_unforwarded = live.has_both_paths() || (live.forwards && !live.has_outcomes);
 
     Ok(Search {
         live: Some(Arc::clone(live)),
-        has_peers: false,
         labels: filter(query, mode)?,
         text: text("text").unwrap_or_default(),
         receiver: text("receiver"),
         outcome: text("outcome"),
         with_firings: query.boolean("firings", false),
         only_failures: query.boolean("failures", false),
-        unforwarded_at: lists_unforwarded.then(clock::now),
+        unforwarded_at: live.forwards.then(clock::now),
         pending: if live.forwards { live.pending_hashes() } else { HashSet::new() },
         since: time(query, "since")?,
         until: time(query, "at")?,
@@ -125,6 +123,7 @@ fn parse_search(
         hours_from: (hours > 0).then(|| {
             Zone::named(query.last("tz")).start_of_hour(clock::now()) - HOUR * (hours - 1)
         }),
+        ..Search::default()
     })
 }
 

@@ -50,6 +50,7 @@ pub(crate) async fn get(
             must_page,
             // One receiver's pages do not show who got a firing.
             paging: paging.filter(|_| receiver.is_none()),
+            pending: live.pending_hashes(),
             ..Scope::default()
         };
         let alertmanagers = live.alertmanagers.clone();

@@ -23,7 +23,7 @@ pub(crate) fn get(
     let body = match route {
         "groups" => groups::body(&table(), &query, mode, &Default::default(), true)
             .map(|body| serde_json::from_slice(&body).unwrap()),
-        "history" => history::find(history, live, &[], &query, mode, false),
+        "history" => history::find(history, live, &[], &query, mode, false, pagers),
         "timeline" => timeline::body(history, &table(), &query, mode, pagers, live.at),
         _ => panic!("no route {route}"),
     };

@@ -372,23 +372,34 @@ pub(crate) fn firings_between(
 }
 
 /// Like [`firings_between`], for the alerts whose label hashes are wanted.
-///
-/// A later change can reopen a firing, so all of an alert's changes are needed. To limit the memory,
-/// each pass reads those of some alerts.
 pub(crate) fn some_firings_between(
     connection: &Connection,
     is_wanted: impl Fn(u64) -> bool,
     (since, until): (i64, i64),
     max: usize,
 ) -> rusqlite::Result<Vec<Span>> {
+    let overlaps = |span: &Span| span.times.resolved_at.is_none_or(|at| millis(at) >= since);
+    firings_where(connection, is_wanted, until, overlaps, max)
+}
+
+/// Returns the [`firings`] that have fired and are kept, oldest first. Stops early with more than `max`.
+///
+/// A later change can reopen a firing, so all of an alert's changes are needed. To limit the memory,
+/// each pass reads those of some alerts.
+pub(crate) fn firings_where(
+    connection: &Connection,
+    is_wanted: impl Fn(u64) -> bool,
+    until: i64,
+    is_kept: impl Fn(&Span) -> bool,
+    max: usize,
+) -> rusqlite::Result<Vec<Span>> {
     let size = "SELECT coalesce(sum(length(changes)), 0) FROM changes";
     let bytes: i64 = connection.query_row(size, [], |row| row.get(0))?;
     let passes = bytes.cast_unsigned() / (CHANGES_PER_PASS * CHANGE_BYTES) as u64 + 1;
-    let overlaps = |span: &Span| span.times.resolved_at.is_none_or(|at| millis(at) >= since);
     let mut found = Vec::new();
     for pass in 0..passes {
         let spans = firings(connection, |alert| alert % passes == pass && is_wanted(alert), until)?;
-        found.extend(spans.into_iter().filter(|span| span.has_fired() && overlaps(span)));
+        found.extend(spans.into_iter().filter(|span| span.has_fired() && is_kept(span)));
         if found.len() > max {
             break;
         }

@@ -2,7 +2,7 @@
 
 pub(in crate::history) mod record;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,6 +50,8 @@ pub struct Scope {
     pub must_page: Vec<Matchers>,
     /// Set if the report lists the firings that should have paged.
     pub paging: Option<Arc<Paging>>,
+    /// The label hashes of the alerts that tocsin is still trying to forward.
+    pub pending: HashSet<u64>,
 }
 
 /// What happened in and around a period. Alerts are identified by their label hashes.
@@ -67,6 +69,8 @@ pub struct Activity {
     pub acknowledgements: Vec<AcknowledgedFiring>,
     /// The alert and the arrival of each firing that no Alertmanager accepted.
     pub not_forwarded: Vec<(u64, Timestamp)>,
+    /// Likewise, those that tocsin is still trying to forward. Most are among the former too.
+    pub waiting: BTreeSet<(u64, Timestamp)>,
     /// Likewise, the firings that the first Alertmanager accepted late.
     pub forwarded_late: BTreeMap<(u64, Timestamp), Forwarding>,
     /// By ID: the author of each silence. Empty without [`Scope::paging`].
@@ -229,6 +233,12 @@ impl Reader<'_> {
                 && !forwards.include(&span)
             {
                 self.found.not_forwarded.push((span.alert, span.times.accepted_at));
+            }
+            if span.is_latest()
+                && self.scope.pending.contains(&span.alert)
+                && !forwards.include(&span)
+            {
+                self.found.waiting.insert((span.alert, span.times.accepted_at));
             }
             if let Some(late) = forwarding.filter(|it| it.delay().is_some()) {
                 self.found.forwarded_late.insert((span.alert, span.times.accepted_at), late);

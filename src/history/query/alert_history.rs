@@ -292,7 +292,7 @@ fn load(
 }
 
 /// Loads the rows of these entries, newest first.
-fn notifications<'a>(
+pub(super) fn notifications<'a>(
     connection: &Connection,
     labels: &LabelSet,
     entries: impl Iterator<Item = &'a (IndexEntry, bool)>,

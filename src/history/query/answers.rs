@@ -1,18 +1,25 @@
 //! Answers for a search's entries that stand for one firing.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use rusqlite::Connection;
 
 use super::activity::read_facts;
+use super::alert_history;
 use super::configs::rules_at;
 use super::search::{Search, SearchEntry};
 use crate::engine::LiveAlert;
 use crate::history::error::HistoryError;
 use crate::history::firing::{FiringEvidence, Missing};
+use crate::history::format::notified::{self, IndexEntry};
+use crate::history::format::schema::millis;
 use crate::history::handle::History;
+use crate::history::records::NotificationRecord;
 use crate::history::rules::Rules;
-use crate::model::LabelSet;
+use crate::model::{HashedMap, LabelSet};
+
+/// How many rows are read for each receiver and outcome. A receiver has one for each integration.
+const MAX_ROWS: usize = 8;
 
 impl History {
     /// The `entries` must have their labels.
@@ -34,7 +41,8 @@ impl History {
         let firing: HashMap<&LabelSet, &LiveAlert> =
             alerts.map(|it| (&it.alert.labels, it)).collect();
 
-        for entry in entries {
+        let notifications = notifications(connection, entries)?;
+        for (entry, notifications) in entries.iter_mut().zip(notifications) {
             // Of a firing that tocsin has not seen arrive, the record lacks too much.
             let Some((span, forwarded)) = entry.firing.filter(|it| !it.0.lacks_start) else {
                 continue;
@@ -54,12 +62,14 @@ impl History {
                 times,
                 labels: entry.labels.as_ref(),
                 rules: rules_at(&configs.periods, times.routed_at()),
+                pagers: Some(&search.pagers),
                 missing: missing.as_ref(),
                 has_peers: search.has_peers,
                 current,
                 forwarded,
                 is_pending: span.is_latest() && search.pending.contains(&span.alert),
                 facts: facts.of(span.alert, times.pushed_start()),
+                notifications: &notifications,
                 ..FiringEvidence::default()
             };
             let record = evidence.record();
@@ -68,4 +78,39 @@ impl History {
         }
         Ok(())
     }
+}
+
+/// For each entry, the first notifications of its firing, newest first. The search's dates may hide them.
+fn notifications(
+    connection: &Connection,
+    entries: &[SearchEntry],
+) -> rusqlite::Result<Vec<Vec<NotificationRecord>>> {
+    let mut periods: HashedMap<Vec<_>> = HashedMap::default();
+    let mut since = i64::MAX;
+    for (index, entry) in entries.iter().enumerate() {
+        let Some((span, _)) = entry.firing else { continue };
+        let arrival = millis(span.times.accepted_at);
+        periods.entry(span.alert).or_default().push((index, arrival..span.next_arrival));
+        since = since.min(arrival);
+    }
+
+    // The index lists the newest first, so the oldest remain.
+    let mut rows = vec![BTreeMap::<_, Vec<(IndexEntry, bool)>>::new(); entries.len()];
+    notified::visit(connection, since, |row, alerts| {
+        let firing = alerts.iter().filter(|(_, is_firing)| *is_firing);
+        let of_alerts = firing.filter_map(|(alert, _)| periods.get(&alert)).flatten();
+        for (index, _) in of_alerts.filter(|(_, period)| period.contains(&row.at)) {
+            let alike = rows[*index].entry((row.receiver, row.outcome.as_str())).or_default();
+            if alike.len() == MAX_ROWS {
+                alike.remove(0);
+            }
+            alike.push((row, true));
+        }
+    })?;
+
+    let loaded = entries.iter().zip(&rows).map(|(entry, rows)| match &entry.labels {
+        Some(labels) => alert_history::notifications(connection, labels, rows.values().flatten()),
+        None => Ok(Vec::new()),
+    });
+    loaded.collect()
 }

@@ -10,7 +10,7 @@ use rusqlite::{Connection, OptionalExtension as _, Row};
 use super::names::{AlertName, add_names};
 use super::unnotified::Firings;
 use super::{alerts, outcomes};
-use crate::engine::{DecisionReason, StatusView};
+use crate::engine::{DecisionReason, Pagers, StatusView};
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::Span;
 use crate::history::format::schema::{millis, timestamp};
@@ -49,9 +49,9 @@ pub struct Search {
     /// Only notifications with a failed attempt, even if a retry succeeded, overdue ones, and
     /// missed pages.
     pub only_failures: bool,
-    /// Adds the firings that match `labels`, `text` or the dates, and that no other entry mentions.
+    /// With `labels`, `text` or dates: adds the firings that no other entry between the dates mentions.
     pub with_firings: bool,
-    /// Adds the firings that no Alertmanager had accepted by this time.
+    /// Adds the firings that no Alertmanager had accepted by this time, or that one accepted late.
     pub unforwarded_at: Option<Timestamp>,
     /// The label hashes of the alerts that tocsin is still trying to forward.
     pub pending: HashSet<u64>,
@@ -59,6 +59,7 @@ pub struct Search {
     pub live: Option<Arc<StatusView>>,
     /// True if cluster peers may notify instead.
     pub has_peers: bool,
+    pub pagers: Pagers,
     /// Inclusive.
     pub since: Option<Timestamp>,
     /// Inclusive.
@@ -75,14 +76,23 @@ impl Search {
         &self,
         connection: &Connection,
         wanted: Option<&HashedMap<()>>,
-        period: (i64, i64),
     ) -> rusqlite::Result<Option<Firings>> {
-        let dates = (self.since.map_or(i64::MIN, millis), self.until.map_or(i64::MAX, millis));
         let is_narrow = wanted.is_some() || self.since.or(self.until).is_some();
         let is_listed =
             self.with_firings && is_narrow && self.receiver.is_none() && !self.only_failures;
-        let period = if wanted.is_some() { period } else { dates };
-        is_listed.then(|| Firings::read(connection, wanted, period)).transpose()
+        is_listed.then(|| Firings::read(connection, self, wanted)).transpose()
+    }
+
+    /// Returns true if the alert fired or arrived at some time between the dates.
+    pub(super) fn overlaps(&self, span: &Span) -> bool {
+        let end = span.times.resolved_at.map(|end| end.max(span.times.accepted_at));
+        self.until.is_none_or(|until| span.times.began() <= until)
+            && self.since.zip(end).is_none_or(|(since, end)| since <= end)
+    }
+
+    /// Returns true if the hourly counts include the firing's arrival.
+    pub(super) fn has_hour_of(&self, span: &Span) -> bool {
+        self.hours_from.is_some_and(|from| from <= span.times.accepted_at)
     }
 
     fn lists(&self, outcome: NotificationOutcome) -> bool {
@@ -135,6 +145,8 @@ pub struct SearchEntry {
     pub(super) alert: u64,
     /// Set if it stands for one firing that no other entry mentions: that, and its recorded forwarding.
     pub(super) firing: Option<(Span, Option<Forwarding>)>,
+    /// True if its firings overlap the search's dates, which then need not include `at`.
+    pub(super) overlaps_dates: bool,
     /// Whether that firing paged.
     pub answer: Option<Answer>,
     /// The alerts of those firings.
@@ -207,14 +219,15 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
     let mut tally = Tally::new(search);
     let since = tally.hours_from.min(*tally.period.start());
 
-    // An alert that fired after the period cannot be in a notification from within it.
-    let fired_until = if search.hours_from.is_some() { i64::MAX } else { *tally.period.end() };
+    // An alert that arrived after the period cannot be in a notification from within it.
+    let needs_later = search.hours_from.is_some() || search.with_firings;
+    let fired_until = if needs_later { i64::MAX } else { *tally.period.end() };
     let is_any = search.labels.is_empty() && search.text.is_empty();
     let wanted =
         (!is_any).then(|| alerts::searched(connection, &search.labels, &search.text, fired_until));
     let wanted = wanted.transpose()?;
 
-    let mut firings = search.firings(connection, wanted.as_ref(), (since, fired_until))?;
+    let mut firings = search.firings(connection, wanted.as_ref())?;
 
     let limit = search.limit.unwrap_or(DEFAULT_LIMIT).min(MAX_LIMIT);
     let (mut newest, mut matches) = (NewestRows::new(limit + EXTRA_ROWS), 0_u64);
@@ -224,11 +237,12 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
         let is_wanted = receiver.is_none_or(|receiver| entry.receiver == receiver)
             && (entry.has_failed || entry.outcome.is_overdue() || !search.only_failures)
             && (is_any || alerts.iter().any(|(alert, _)| is_match(alert)));
+        let is_in_period = tally.period.contains(&entry.at);
         if let Some(firings) = firings.as_mut().filter(|_| is_wanted && !is_routine(entry.outcome))
         {
-            firing().for_each(|alert| firings.mention(alert, entry.at));
+            firing().for_each(|alert| firings.mention(alert, entry.at, is_in_period));
         }
-        if is_wanted && tally.add(entry.outcome, entry.at, 1) {
+        if is_wanted && tally.add(entry.outcome, entry.at, 1, is_in_period) {
             matches += 1;
             newest.push((entry.at, entry.id, is_any || firing().any(is_match)));
         }
@@ -236,15 +250,19 @@ fn find(history: &History, search: &Search) -> Result<SearchResult, HistoryError
 
     let (mut entries, shown) = page(connection, newest, limit)?;
     let mut derived = outcomes::entries(connection, search, since, wanted.as_ref())?;
-    let (unforwarded, lacks_unforwarded) =
-        history.unforwarded(search, earliest, wanted.as_ref())?;
+    let (unforwarded, lacks_unforwarded) = history.unforwarded(search, wanted.as_ref())?;
     derived.extend(unforwarded);
     let lacks_firings = firings.as_ref().is_some_and(|firings| firings.is_incomplete);
-    if let Some(firings) = firings {
-        derived.extend(firings.entries_besides(connection, &derived)?);
+    if let Some(mut firings) = firings {
+        for entry in &derived {
+            let (at, is_in_period) = (millis(entry.at), tally.includes(entry));
+            entry.firings.iter().for_each(|alert| firings.mention(*alert, at, is_in_period));
+        }
+        derived.extend(firings.unmentioned(connection)?);
         derived.extend(history.dropped_entries(search, earliest)?);
     }
-    entries.extend(derived.into_iter().filter(|it| tally.add(it.outcome, millis(it.at), it.count)));
+    derived.retain(|it| tally.add(it.outcome, millis(it.at), it.count, tally.includes(it)));
+    entries.extend(derived);
 
     entries.sort_by_key(|entry| Reverse(entry.at));
     let more = matches.saturating_sub(shown) + entries.len().saturating_sub(limit) as u64;
@@ -276,9 +294,19 @@ impl Tally {
         }
     }
 
+    fn includes(&self, entry: &SearchEntry) -> bool {
+        entry.overlaps_dates || self.period.contains(&millis(entry.at))
+    }
+
     /// Returns true if the result lists the match.
-    fn add(&mut self, outcome: NotificationOutcome, at: i64, count: u64) -> bool {
-        let (is_listed, is_in_period) = (self.listed[outcome as usize], self.period.contains(&at));
+    fn add(
+        &mut self,
+        outcome: NotificationOutcome,
+        at: i64,
+        count: u64,
+        is_in_period: bool,
+    ) -> bool {
+        let is_listed = self.listed[outcome as usize];
         self.counts[outcome as usize] += if is_in_period { count } else { 0 };
         if is_listed && at >= self.hours_from {
             *self.hours.entry((at - self.hours_from).cast_unsigned() / 3_600_000).or_default() += 1;
@@ -426,6 +454,7 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
         labels: None,
         alert: row.get::<_, i64>("alert")?.cast_unsigned(),
         firing: None,
+        overlaps_dates: false,
         answer: None,
         firings: Vec::new(),
         contents: Vec::new(),
@@ -451,8 +480,8 @@ fn entry(row: &Row<'_>) -> rusqlite::Result<SearchEntry> {
     })
 }
 
-/// Merges `entry` into a recent one that is the same event for another receiver. Returns true if it
-/// did.
+/// Merges `entry` into a recent one that is the same event for another receiver on the same path.
+/// Returns true if it did.
 fn merge(entries: &mut [SearchEntry], entry: &SearchEntry) -> bool {
     let mut recent = entries.iter_mut().rev().take(MAX_MERGE_DISTANCE);
     let Some(last) = recent.find(|last| is_same_event(last, entry)) else { return false };
@@ -482,5 +511,6 @@ fn is_same_event(one: &SearchEntry, other: &SearchEntry) -> bool {
     has_same_result
         && (one.at, one.outcome, one.alert, one.count)
             == (other.at, other.outcome, other.alert, other.count)
-        && (&one.warnings, &one.escalation) == (&other.warnings, &other.escalation)
+        && (one.backup, &one.warnings, &one.escalation)
+            == (other.backup, &other.warnings, &other.escalation)
 }

@@ -99,14 +99,15 @@ struct Mark {
     receiver: SmolStr,
     integration: SmolStr,
     sender: Sender,
+    is_backup: bool,
     /// The sum of the label hashes of the strip's alerts in it.
     alerts: u64,
 }
 
 impl Mark {
     fn part(&self) -> PagePart<'_> {
-        let Self { at, receiver, integration, sender, alerts } = self;
-        PagePart { at: *at, receiver, integration, sender: *sender, alerts: *alerts }
+        let &Self { at, ref receiver, ref integration, sender, is_backup, alerts } = self;
+        PagePart { at, receiver, integration, sender, is_backup, alerts }
     }
 }
 
@@ -303,7 +304,8 @@ fn marks_of(
     judged: &Judged,
 ) -> rusqlite::Result<BTreeMap<(usize, bool), Mark>> {
     let mut query = connection.prepare_cached(
-        "SELECT why, receiver, integration, escalated_when, omitted FROM notifications WHERE id = ?",
+        "SELECT why, receiver, integration, escalated_when, omitted, fallback FROM notifications \
+         WHERE id = ?",
     )?;
 
     let marks = query.query_row([entry.id], |row| {
@@ -314,7 +316,7 @@ fn marks_of(
 
         let sender = Sender::of(entry.outcome, row.get_ref(0)?.as_str()?);
         let (receiver, integration) = (row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?);
-        let omitted = details::omitted(row)?;
+        let (omitted, is_backup) = (details::omitted(row)?, row.get("fallback")?);
         for &alert in alerts {
             let is_missed = entry.outcome.is_undelivered() || omitted.contains(&alert);
             if is_missed && judged.since.get(&alert).is_some_and(|since| *since <= entry.at) {
@@ -326,6 +328,7 @@ fn marks_of(
                     receiver: receiver.into(),
                     integration: integration.into(),
                     sender,
+                    is_backup,
                     alerts: 0,
                 });
                 mark.alerts = mark.alerts.wrapping_add(alert);

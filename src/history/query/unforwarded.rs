@@ -1,4 +1,4 @@
-//! A search's entries for the firings that no Alertmanager accepted.
+//! A search's entries for the firings that no Alertmanager accepted, or that one accepted late.
 //!
 //! The file does not mark such a firing. Finding it means comparing every firing with every acceptance,
 //! and the web UI repeats its search every 5s. So [`Unforwarded`] keeps the result, and the next search
@@ -15,22 +15,27 @@ use super::forwards::{Forwards, is_settled};
 use super::search::{Search, SearchEntry};
 use crate::history::error::HistoryError;
 use crate::history::format::blocks::{self, Cursor, Span};
-use crate::history::format::texts::ContentReader;
+use crate::history::format::texts::{ContentLocation, ContentReader};
 use crate::history::format::{gaps, schema};
 use crate::history::handle::History;
 use crate::history::records::NotificationOutcome;
 use crate::history::rules::Rules;
-use crate::history::types::{Gap, RecordedFiring};
-use crate::model::{Forwarding, HashedMap, LabelSet, PagesMissed, Timestamp};
+use crate::history::types::Gap;
+use crate::model::{Answer, Forwarding, HashedMap, LabelSet, PagesMissed, Timestamp};
 
 /// The memory of a firing, with its copy in a search.
-const FIRING_BYTES: usize = 2 * size_of::<Span>();
+const FIRING_BYTES: usize = 2 * size_of::<(Span, Forwarding)>();
 
-/// The firings that no Alertmanager had accepted as of the last search.
+/// By where each firing is stored.
+type LateFirings = BTreeMap<ContentLocation, Forwarding>;
+
+/// The firings that no Alertmanager had accepted in time as of the last search.
 #[derive(Debug, Default)]
 pub(in crate::history) struct Unforwarded {
     /// Oldest first.
     firings: Vec<Span>,
+    /// Those of them that were accepted late.
+    late: LateFirings,
     cursor: Cursor,
     /// The acceptances before this time have been compared with `firings`.
     compared_until: Timestamp,
@@ -65,18 +70,23 @@ impl Unforwarded {
 
         self.compared_until = schema::until(connection)?.unwrap_or_default();
         self.firings.shrink_to_fit();
+        self.late.retain(|at, _| self.firings.first().is_some_and(|oldest| oldest.texts <= *at));
         Ok(self)
     }
 
-    /// Adds the `new` firings, and removes all that an Alertmanager had accepted by `until`.
+    /// Adds the `new` firings, and removes all that an Alertmanager had accepted in time by `until`.
     fn compare(
         &mut self,
         connection: &Connection,
         mut new: Vec<Span>,
         until: Timestamp,
     ) -> rusqlite::Result<()> {
-        // If a firing's arrival is not recorded, its acceptance may not be either.
-        new.retain(|span| !span.lacks_start);
+        // If a firing's arrival is not recorded, its acceptance may not be either. One that had ended
+        // before tocsin saw it may still be delivered late.
+        new.retain(|span| {
+            let end = span.times.resolved_at.filter(|_| span.has_fired());
+            !span.lacks_start || end.is_some_and(|end| end <= span.times.accepted_at)
+        });
         if new.is_empty() && self.firings.is_empty() {
             return Ok(());
         }
@@ -85,10 +95,16 @@ impl Unforwarded {
         let arrivals = new.iter().map(|span| span.times.accepted_at);
         let since = arrivals.fold(self.compared_until, Timestamp::min);
         let forwards = Forwards::read(connection, since..=until, |_| true)?;
-        self.firings.retain(|span| !forwards.include(span));
+        let mut is_kept = |span: &Span| {
+            if let Some(late) = forwards.of(span, i64::MAX).filter(|it| it.delay().is_some()) {
+                self.late.entry(span.texts).or_insert(late);
+            }
+            self.late.contains_key(&span.texts) || !forwards.include(span)
+        };
+        self.firings.retain(&mut is_kept);
 
         let mut texts = ContentReader::new(connection);
-        for span in new.into_iter().filter(|span| !forwards.include(span)) {
+        for span in new.into_iter().filter(is_kept) {
             let labels = texts.labels(span.texts)?.and_then(LabelSet::from_packed);
             // `PagesMissed` is only for the backup.
             if labels.is_none_or(|labels| PagesMissed::of(&labels).is_none()) {
@@ -100,54 +116,59 @@ impl Unforwarded {
 }
 
 impl History {
-    /// Returns the entries from `since` on, and true if there were too many firings to list them all.
-    /// Firings share an entry if they arrived and ended together.
+    /// Returns the entries, and true if there were too many firings to list them all. Firings share an
+    /// entry if they arrived and ended together, with the same result.
     pub(super) fn unforwarded(
         &self,
         search: &Search,
-        since: Timestamp,
         alerts: Option<&HashedMap<()>>,
     ) -> Result<(Vec<SearchEntry>, bool), HistoryError> {
         let Some(now) = search.unforwarded_at.filter(|_| search.receiver.is_none()) else {
             return Ok((Vec::new(), false));
         };
         let connection = self.open()?;
-        let (mut firings, dropped_until) = self.unforwarded_firings(&connection)?;
+        let (mut firings, late, dropped_until) = self.unforwarded_firings(&connection)?;
         let is_incomplete = dropped_until.is_some_and(|at| at >= search.since.unwrap_or_default());
+        firings.retain(|span| {
+            (search.overlaps(span) || search.has_hour_of(span))
+                && alerts.is_none_or(|wanted| wanted.contains_key(&span.alert))
+        });
+        self.retain_while_forwarding(&mut firings)?;
 
         // Retention removes acceptances before firings, which then only seem unforwarded.
         let removed_until = gaps::read(&connection)?.into_iter().find_map(|gap| match gap {
             Gap::Removed(before) => Some(before),
             _ => None,
         });
-        let is_waiting = |span: &Span| span.is_latest() && search.pending.contains(&span.alert);
         let is_lost = |span: &Span| {
-            is_settled(span, now) && removed_until.is_none_or(|at| span.times.accepted_at >= at)
+            is_settled(span, now)
+                && !span.lacks_start
+                && removed_until.is_none_or(|at| span.times.accepted_at >= at)
         };
-        firings.retain(|span| {
-            span.times.accepted_at >= since
-                && alerts.is_none_or(|wanted| wanted.contains_key(&span.alert))
-                && (is_waiting(span) || is_lost(span))
-        });
-        self.retain_while_forwarding(&mut firings, since, search.until.unwrap_or(now))?;
 
-        let mut by_arrival = BTreeMap::<_, Vec<&Span>>::new();
+        let mut rows = BTreeMap::<_, Vec<&Span>>::new();
         for span in &firings {
-            let RecordedFiring { accepted_at, resolved_at, .. } = span.times;
-            // Only from its end on does a lost firing have its answer.
-            let lost_at = (!is_waiting(span))
-                .then(|| resolved_at.map_or(accepted_at, |end| end.max(accepted_at)));
-            by_arrival.entry((accepted_at, lost_at)).or_default().push(span);
+            let forwarding = match late.get(&span.texts) {
+                Some(late) => *late,
+                None if span.is_latest() && search.pending.contains(&span.alert) => {
+                    Forwarding::Pending
+                }
+                None if is_lost(span) => Forwarding::GivenUp,
+                None => continue,
+            };
+            rows.entry(Row::of(span, forwarding, search)).or_default().push(span);
         }
-        let entries = by_arrival.iter().map(|((at, lost_at), all)| entry(*at, *lost_at, all));
-        Ok((entries.collect(), is_incomplete))
+        Ok((
+            rows.into_iter().filter_map(|(row, firings)| row.entry(&firings)).collect(),
+            is_incomplete,
+        ))
     }
 
-    /// Returns the firings and [`Unforwarded::dropped_until`].
+    /// Returns the firings, [`Unforwarded::late`] and [`Unforwarded::dropped_until`].
     fn unforwarded_firings(
         &self,
         connection: &Connection,
-    ) -> rusqlite::Result<(Vec<Span>, Option<Timestamp>)> {
+    ) -> rusqlite::Result<(Vec<Span>, LateFirings, Option<Timestamp>)> {
         // The snapshot follows the lock, so that it is not older than another search's.
         let mut kept = self.unforwarded.lock().unwrap_or_else(PoisonError::into_inner);
         let snapshot = connection.unchecked_transaction()?;
@@ -155,19 +176,13 @@ impl History {
         // After an error, the next search starts from the beginning.
         let max = self.query_bytes.min(MAX_BYTES) / FIRING_BYTES;
         *kept = std::mem::take(&mut *kept).updated(&snapshot, max)?;
-        Ok((kept.firings.clone(), kept.dropped_until))
+        Ok((kept.firings.clone(), kept.late.clone(), kept.dropped_until))
     }
 
     /// Removes the firings that arrived under a configuration without Alertmanagers.
-    fn retain_while_forwarding(
-        &self,
-        firings: &mut Vec<Span>,
-        since: Timestamp,
-        until: Timestamp,
-    ) -> Result<(), HistoryError> {
-        if firings.is_empty() {
-            return Ok(());
-        }
+    fn retain_while_forwarding(&self, firings: &mut Vec<Span>) -> Result<(), HistoryError> {
+        let arrivals = || firings.iter().map(|span| span.times.accepted_at);
+        let Some((since, until)) = arrivals().min().zip(arrivals().max()) else { return Ok(()) };
         let periods = self.configs(since, until, &Rules::default())?.periods;
         firings
             .retain(|span| rules_at(&periods, span.times.accepted_at).is_none_or(Rules::forwards));
@@ -175,19 +190,45 @@ impl History {
     }
 }
 
-fn entry(at: Timestamp, lost_at: Option<Timestamp>, firings: &[&Span]) -> SearchEntry {
-    let is_waiting = lost_at.is_none();
-    let forwarding = Forwarding::settle(None, is_waiting, true);
-    SearchEntry {
-        at,
-        answered_at: lost_at.unwrap_or(at),
-        outcome: NotificationOutcome::NotForwarded,
-        alert: firings.first().map(|span| span.alert).unwrap_or_default(),
-        count: firings.len() as u64,
-        why: if is_waiting { "waiting" } else { "" }.to_owned(),
-        reason: forwarding.judge().map(|(.., reason)| reason.to_owned()).unwrap_or_default(),
-        firings: firings.iter().map(|span| span.alert).collect(),
-        contents: firings.iter().map(|span| span.texts).collect(),
-        ..SearchEntry::default()
+/// What the firings of one entry share.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Row {
+    at: Timestamp,
+    answered_at: Timestamp,
+    forwarding: Forwarding,
+    overlaps_dates: bool,
+}
+
+impl Row {
+    fn of(span: &Span, forwarding: Forwarding, search: &Search) -> Self {
+        let at = span.times.accepted_at;
+        let end = span.times.resolved_at.filter(|_| forwarding != Forwarding::Pending);
+        let answered_at = end.map_or(at, |end| end.max(at));
+        Self { at, answered_at, forwarding, overlaps_dates: search.overlaps(span) }
+    }
+
+    /// It describes only forwarding, as a notification's entry describes only its own path.
+    fn entry(self, firings: &[&Span]) -> Option<SearchEntry> {
+        let Self { at, answered_at, forwarding, overlaps_dates } = self;
+        let (outcome, tone, reason) = forwarding.judge()?;
+        let answer = Answer::new(outcome, tone, reason.to_owned(), forwarding.delay());
+        let (outcome, why) = match forwarding {
+            Forwarding::Pending => (NotificationOutcome::Waiting, "waiting".to_owned()),
+            Forwarding::GivenUp => (NotificationOutcome::NotForwarded, String::new()),
+            _ => (NotificationOutcome::ForwardedLate, answer.name),
+        };
+        Some(SearchEntry {
+            at,
+            answered_at,
+            outcome,
+            overlaps_dates,
+            alert: firings.first().map(|span| span.alert).unwrap_or_default(),
+            count: firings.len() as u64,
+            why,
+            reason: answer.reason,
+            firings: firings.iter().map(|span| span.alert).collect(),
+            contents: firings.iter().map(|span| span.texts).collect(),
+            ..SearchEntry::default()
+        })
     }
 }

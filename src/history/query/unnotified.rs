@@ -1,7 +1,7 @@
 //! A search's entries for the alerts that no other entry mentions.
 //!
-//! A forwarder records no notifications, and an alert can end before its first one. Without these
-//! entries, last night's alert would look like one that never existed.
+//! A forwarder records no notifications, an alert can end before its first one, and a date range can lie
+//! between two. Without these entries, last night's alert would look like one that never existed.
 
 use std::time::Duration;
 
@@ -25,59 +25,69 @@ const MAX_FIRINGS: usize = 20_000;
 
 /// The firings that match a search.
 pub(super) struct Firings {
-    /// Sorted by alert and arrival. Each with whether another entry mentions it.
-    all: Vec<(Span, bool)>,
+    /// Sorted by alert and arrival.
+    all: Vec<Firing>,
     pub(super) is_incomplete: bool,
 }
 
+struct Firing {
+    span: Span,
+    /// False if only the hourly counts need it.
+    overlaps_dates: bool,
+    is_mentioned: bool,
+}
+
 impl Firings {
-    /// Reads the firings of these alerts, or of all, that arrived in a period.
+    /// Reads the firings of these alerts, or of all, that overlap the search's dates.
     pub(super) fn read(
         connection: &Connection,
+        search: &Search,
         alerts: Option<&HashedMap<()>>,
-        period: (i64, i64),
     ) -> rusqlite::Result<Self> {
         let is_wanted = |alert| alerts.is_none_or(|wanted| wanted.contains_key(&alert));
-        let mut spans = blocks::some_firings_between(connection, is_wanted, period, MAX_FIRINGS)?;
+        let is_kept =
+            |span: &Span| search.overlaps(span) || (alerts.is_some() && search.has_hour_of(span));
+        let mut spans =
+            blocks::firings_where(connection, is_wanted, i64::MAX, is_kept, MAX_FIRINGS)?;
         let is_incomplete = spans.len() > MAX_FIRINGS;
         spans.drain(..spans.len().saturating_sub(MAX_FIRINGS));
-        spans.retain(|span| millis(span.times.accepted_at) >= period.0);
         spans.sort_unstable_by_key(|span| (span.alert, span.times.accepted_at));
-        let all = spans.into_iter().map(|span| (span, false));
-        Ok(Self { all: all.collect(), is_incomplete })
+
+        let firing =
+            |span| Firing { span, overlaps_dates: search.overlaps(&span), is_mentioned: false };
+        Ok(Self { all: spans.into_iter().map(firing).collect(), is_incomplete })
     }
 
-    /// Notes that an entry mentions the alert as firing at this time.
-    pub(super) fn mention(&mut self, alert: u64, at: i64) {
+    /// Notes that an entry mentions the alert as firing at this time. One that the dates hide cannot
+    /// stand for a firing that they include.
+    pub(super) fn mention(&mut self, alert: u64, at: i64, is_in_period: bool) {
         let key = |span: &Span| (span.alert, millis(span.times.accepted_at));
-        let begun = self.all.partition_point(|(span, _)| key(span) <= (alert, at));
-        if let Some((span, is_mentioned)) = self.all[..begun].last_mut() {
-            *is_mentioned |= span.alert == alert && at < span.next_arrival;
+        let begun = self.all.partition_point(|firing| key(&firing.span) <= (alert, at));
+        if let Some(Firing { span, overlaps_dates, is_mentioned }) = self.all[..begun].last_mut() {
+            *is_mentioned |=
+                span.alert == alert && at < span.next_arrival && (is_in_period || !*overlaps_dates);
         }
     }
 
-    /// Returns an entry for each firing that was not mentioned, and is in none of the `others`.
-    pub(super) fn entries_besides(
+    /// Returns an entry for each firing that was not mentioned.
+    pub(super) fn unmentioned(
         mut self,
         connection: &Connection,
-        others: &[SearchEntry],
     ) -> rusqlite::Result<Vec<SearchEntry>> {
-        for other in others {
-            for alert in &other.firings {
-                self.mention(*alert, millis(other.at));
-            }
-        }
-        self.all.retain(|(_, is_mentioned)| !is_mentioned);
-        let since = self.all.iter().map(|(span, _)| span.times.accepted_at).min();
+        self.all.retain(|firing| !firing.is_mentioned);
+        let since = self.all.iter().map(|firing| firing.span.times.accepted_at).min();
         let Some(since) = since else { return Ok(Vec::new()) };
 
-        let is_wanted = |alert| self.all.binary_search_by_key(&alert, |it| it.0.alert).is_ok();
+        let is_wanted = |alert| self.all.binary_search_by_key(&alert, |it| it.span.alert).is_ok();
         let forwards = Forwards::read(connection, since..=Timestamp::MAX, is_wanted)?;
-        Ok(self.all.iter().map(|(span, _)| entry(span, forwards.of(span, i64::MAX))).collect())
+        Ok(self.all.iter().map(|it| entry(it, forwards.of(&it.span, i64::MAX))).collect())
     }
 }
 
-fn entry(span: &Span, forwarding: Option<Forwarding>) -> SearchEntry {
+fn entry(
+    Firing { span, overlaps_dates, .. }: &Firing,
+    forwarding: Option<Forwarding>,
+) -> SearchEntry {
     let is_accepted = forwarding.is_some_and(Forwarding::is_accepted);
     let (at, end) = (span.times.accepted_at, span.times.resolved_at);
     let length = end.map(|end| Duration::from_secs(end.since(span.times.began()).as_secs()));
@@ -90,6 +100,7 @@ fn entry(span: &Span, forwarding: Option<Forwarding>) -> SearchEntry {
             NotificationOutcome::Fired
         },
         firing: Some((*span, forwarding)),
+        overlaps_dates: *overlaps_dates,
         alert: span.alert,
         count: 1,
         why: if end.is_none() { "firing" } else { "" }.to_owned(),

@@ -55,9 +55,28 @@ fn repeated_searches_agree_with_a_first_search_and_with_the_report() {
         let found = listed(&history);
         assert_eq!(found, listed(&first));
         let report = history.activity(&(NOW..=later(1_000_000)), Duration::MAX, &Scope::default());
-        assert_eq!(found.len(), report.unwrap().unwrap().not_forwarded.len());
+        let report = report.unwrap().unwrap();
+        assert_eq!(found.len(), report.not_forwarded.len() + report.forwarded_late.len());
     }
     assert!(listed(&history).len() > 10);
+}
+
+#[test]
+fn a_firing_keeps_its_entry_if_it_is_accepted_late() {
+    let directory = tempfile::tempdir().unwrap();
+    let history = start(directory.path());
+    let rows = |pending: &[&str]| {
+        let pending = pending.iter().map(|name| hash_labels(&alert(name, NOW).labels)).collect();
+        let entries = history.search(&Search { pending, ..search() }).unwrap().entries;
+        Vec::from_iter(entries.iter().map(|it| format!("{} {}", it.alertname, it.outcome.as_str())))
+    };
+
+    write(&history, [changed(0, "Late", Change::Firing), changed(50, "Retried", Change::Firing)]);
+    assert_eq!(rows(&["Late", "Retried"]), ["Retried waiting", "Late waiting"]);
+    write(&history, [accepted(90, "Late"), accepted(90, "Retried")]);
+    assert_eq!(rows(&[]), ["Late forwarded_late"]);
+    write(&history, [changed(200, "Late", Change::Resolved), changed(300, "Late", Change::Firing)]);
+    assert_eq!(rows(&["Late"]), ["Late waiting", "Late forwarded_late"]);
 }
 
 #[test]

@@ -143,7 +143,8 @@ impl Forwarding {
 }
 
 impl Outcome {
-    const fn name(self) -> &'static str {
+    #[must_use]
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Paged => "Paged",
             Self::BackupPaged => "Backup paged",

@@ -104,12 +104,10 @@ pub(super) fn render(
     add_problems(&mut report, request, activity, &pages);
     outages::add_alertmanagers(&mut report, request, outages);
     outages::add_pagers(&mut report, request, activity, &all);
+    add_unforwarded(&mut report, activity, &forwarding);
     add_forwarded_late(&mut report, activity, &forwarding);
     add_firings(&mut report, activity, &alerts);
     add_acknowledgements(&mut report, activity, &alerts);
-    let (total, list) = by_name(activity, &activity.not_forwarded, &forwarding);
-    (report.totals.not_forwarded, report.not_forwarded) = (total, list.rows);
-    report.more.not_forwarded = list.more;
 
     // One receiver's pages do not show who got a firing.
     if delivers(&request.rules) && request.scope.receiver.is_none() {
@@ -120,7 +118,7 @@ pub(super) fn render(
     report
 }
 
-/// Returns one notification for each page that tocsin or one of the `pagers` delivered.
+/// Returns one notification for each page that the backup or one of the `pagers` accepted.
 fn delivered<'a>(activity: &'a Activity, pagers: &Pagers) -> Vec<&'a ActivityRecord> {
     let all = activity.notifications.iter();
     let mut sent = Vec::from_iter(all.filter(|it| it.delivered_at.is_some()));
@@ -260,6 +258,17 @@ fn by_name(
         last_at: firings.last_at.to_rfc3339_millis(),
     });
     (periods.pair(counts), list)
+}
+
+fn add_unforwarded(report: &mut Report, activity: &Activity, periods: &Periods) {
+    let given_up = activity.not_forwarded.iter().filter(|it| !activity.waiting.contains(it));
+    let (total, list) = by_name(activity, &Vec::from_iter(given_up.copied()), periods);
+    (report.totals.not_forwarded, report.not_forwarded) = (total, list.rows);
+    report.more.not_forwarded = list.more;
+
+    let waiting = Vec::from_iter(activity.waiting.iter().copied());
+    let (total, list) = by_name(activity, &waiting, periods);
+    (report.totals.waiting, report.waiting, report.more.waiting) = (total, list.rows, list.more);
 }
 
 /// The firings of one name share a row if their delays have the same number of minutes.

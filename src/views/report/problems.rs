@@ -19,7 +19,7 @@ pub(super) struct TroubledPage<'a> {
     pub(super) delay: Option<Duration>,
     /// True if a failed request with one of the alerts got no response.
     pub(super) may_have_arrived: bool,
-    /// The receivers to which tocsin delivered one of the alerts in place of an Alertmanager.
+    /// The receivers to which the backup delivered one of the alerts in place of an Alertmanager.
     pub(super) instead: BTreeSet<&'a str>,
 }
 
@@ -48,7 +48,7 @@ pub(super) fn find(activity: &Activity) -> Vec<TroubledPage<'_>> {
     let starts = Starts::of_troubled(activity);
     let mut pending: HashMap<Key<'_>, Pending> = HashMap::new();
     let mut problems = BTreeMap::new();
-    let own = own_pages(records, &starts);
+    let backup = backup_pages(records, &starts);
 
     let mut add =
         |page: Pending, Key { alert, starts_at, .. }: Key<'_>, delay: Option<Duration>| {
@@ -63,7 +63,7 @@ pub(super) fn find(activity: &Activity) -> Vec<TroubledPage<'_>> {
             let problem = problems.entry((page.first, delay.is_some())).or_insert(new);
             problem.alerts.push(alert);
             if record.is_upstream()
-                && let Some(receivers) = own.get(&(alert, starts_at))
+                && let Some(receivers) = backup.get(&(alert, starts_at))
             {
                 problem.instead.extend(receivers);
             }
@@ -100,9 +100,9 @@ pub(super) fn find(activity: &Activity) -> Vec<TroubledPage<'_>> {
     problems.into_values().collect()
 }
 
-/// Returns the receivers that tocsin paged for each troubled firing, by alert and `startsAt`.
+/// Returns the receivers that the backup paged for each troubled firing, by alert and `startsAt`.
 /// Empty unless an Alertmanager missed a page.
-fn own_pages<'a>(
+fn backup_pages<'a>(
     records: &'a [ActivityRecord],
     starts: &Starts,
 ) -> HashMap<(u64, Timestamp), BTreeSet<&'a str>> {
@@ -110,7 +110,7 @@ fn own_pages<'a>(
     if !records.iter().any(|it| it.is_upstream() && it.trouble.is_some()) {
         return pages;
     }
-    for record in records.iter().filter(|it| !it.is_upstream() && it.delivered_at.is_some()) {
+    for record in records.iter().filter(|it| it.is_backup && it.delivered_at.is_some()) {
         for Key { alert, starts_at, .. } in
             record.firing.iter().filter_map(|it| starts.key(record, *it))
         {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Answer, LabelMap, PageOutcome, WordedOutcome};
+use crate::model::{Answer, LabelMap, Outcome, PageOutcome, WordedOutcome};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -23,6 +23,7 @@ pub(crate) struct Report {
     pub(crate) paging: Option<Paging>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) page_outcomes: Option<BTreeMap<PageOutcome, Pair>>,
+    pub(crate) answers: Vec<AnswerTotal>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) should_have_paged: Option<Vec<PagedRow>>,
     pub(crate) escalations: Vec<Escalation>,
@@ -33,6 +34,7 @@ pub(crate) struct Report {
     pub(crate) pager_outages: Vec<PagerOutage>,
     pub(crate) forwarded_late: Vec<LateFirings>,
     pub(crate) not_forwarded: Vec<NamedFirings>,
+    pub(crate) waiting: Vec<NamedFirings>,
     pub(crate) unreached: Vec<NamedFirings>,
     pub(crate) flapping: Vec<Flapping>,
     pub(crate) more: More,
@@ -54,6 +56,7 @@ pub(crate) struct Totals {
     pub(crate) late: Pair,
     pub(crate) undelivered: Pair,
     pub(crate) not_forwarded: Pair,
+    pub(crate) waiting: Pair,
     pub(crate) unreached: Pair,
     pub(crate) firings: Pair,
     pub(crate) flaps: Pair,
@@ -77,6 +80,7 @@ pub(crate) struct More {
     pub(crate) outages: usize,
     pub(crate) forwarded_late: usize,
     pub(crate) not_forwarded: usize,
+    pub(crate) waiting: usize,
     pub(crate) unreached: usize,
     pub(crate) flapping: usize,
 }
@@ -117,6 +121,14 @@ pub(crate) struct MorePages {
 pub(crate) struct Named {
     pub(crate) name: String,
     pub(crate) pages: Pair,
+}
+
+/// How many of the firings that should have paged have one answer.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct AnswerTotal {
+    pub(crate) outcome: Outcome,
+    pub(crate) name: String,
+    pub(crate) firings: Pair,
 }
 
 /// Who got a firing's page. The most serious comes first.

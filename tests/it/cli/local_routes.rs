@@ -304,6 +304,8 @@ async fn the_report_calls_no_local_route_a_backup() {
     wait_for_output(&tocsin, &["history", "--failed"], "\nReached no one: DbDown ×1\n").await;
     let report = wait_for_output(&tocsin, &["report"], "A local route notified pager.").await;
     assert!(!report.contains("Backup paged") && !report.contains("was due"), "{report}");
+    let is_notified = |line: &str| line.starts_with("DiskFull ") && line.ends_with("  Notified");
+    assert!(report.lines().any(is_notified), "{report}");
     let report = tocsin.json("/api/v1/report").await;
     assert_eq!(report["pageOutcomes"]["missed"]["current"], 2, "{report}");
 }

@@ -63,7 +63,7 @@ async fn the_report_counts_pages_and_keeps_labels_as_text() {
     let text = tocsin.printed(&["report", "--since", "7d"]).await;
     println!("{text}");
     let escaped = r"<b>|`[x](http://a) \u001b[2J 1";
-    for row in ["Pages 1", "Not delivered 1", "Firings 3", "DiskFull 1", escaped] {
+    for row in ["Notifications 1", "Not delivered 1", "Firings 3", "DiskFull 1", escaped] {
         assert!(rows(&text).iter().any(|found| found == row), "{row} is not in {text}");
     }
     let failure = "not delivered broken/webhook[0] Lag";

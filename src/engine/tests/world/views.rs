@@ -123,7 +123,11 @@ impl Views {
             since: START,
             until: world.sidecar.now + secs(1),
             pagers: paging.flags().pagers.clone(),
-            scope: Scope { paging: world.flags.confirm.then_some(paging), ..Scope::default() },
+            scope: Scope {
+                paging: world.flags.confirm.then_some(paging),
+                pending: world.sidecar.engine.live(world.sidecar.now).pending_hashes(),
+                ..Scope::default()
+            },
             zone: Zone::named(None),
             rules: self.rules.clone(),
             confirms: world.flags.confirm,

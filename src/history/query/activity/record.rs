@@ -120,9 +120,9 @@ impl ActivityRecord {
     }
 
     pub(crate) fn part(&self) -> PagePart<'_> {
-        let Self { at, receiver, integration, sender, .. } = self;
+        let Self { at, receiver, integration, sender, is_backup, .. } = self;
         let alerts = self.counted().fold(0, u64::wrapping_add);
-        PagePart { at: *at, receiver, integration, sender: *sender, alerts }
+        PagePart { at: *at, receiver, integration, sender: *sender, is_backup: *is_backup, alerts }
     }
 
     fn add_trouble(&mut self, row: &Row<'_>) -> rusqlite::Result<()> {

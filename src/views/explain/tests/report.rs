@@ -26,7 +26,7 @@ pub(super) fn report_with(
     let mut request = Request {
         since: at(since),
         until: tocsin.now,
-        scope: Scope::default(),
+        scope: Scope { pending: sources.live.pending_hashes(), ..Scope::default() },
         zone: Zone::named(None),
         rules: sources.rules,
         confirms: false,
@@ -366,6 +366,53 @@ fn only_named_pagers_and_the_backup_count_as_paging() {
     }
     assert_eq!(chat["paging"]["receivers"][0]["name"], "pager");
     assert_eq!(report(&tocsin, 0)["paging"], Value::Null);
+}
+
+#[test]
+fn a_local_notification_is_a_page_only_at_a_named_pager() {
+    let mut tocsin = Instance::with(None, Some(&["am"]));
+    tocsin.reload_with(BY_NAME, Options { local_name: Some("a".into()), ..Options::default() });
+    let alert = tocsin.fire("Disk").alert;
+    tocsin.run_until(at(100));
+    let state = ConfirmationState::Overdue { accepted_at: at(0), deadline: at(90) };
+    let subject = ConfirmationSubject::Integration(pagerduty(0));
+    let changed = vec![Confirmation::new(destination("am").url, subject, state)];
+    tocsin.note(Report::Confirmations { alert, changed });
+
+    for (pagers, pages) in [("oncall/pagerduty", 0), ("pager/webhook", 1)] {
+        let report = report_with(&tocsin, 0, |request| request.pagers = named_pagers(pagers));
+        assert_eq!(report["totals"]["pages"]["current"], 1, "{report:#}");
+        assert_eq!(report["paging"]["totals"]["pages"]["current"], pages, "{report:#}");
+        assert_eq!(report["problems"][0]["pagedInstead"], json!([]), "{report:#}");
+    }
+}
+
+#[test]
+fn a_date_range_finds_every_firing_that_overlaps_it() {
+    let mut tocsin = Instance::new(BY_NAME);
+    blip(&mut tocsin, "Before", 0);
+    tocsin.fire("Throughout");
+    tocsin.run_until(at(400));
+    blip(&mut tocsin, "Within", 400);
+    tocsin.run_until(at(720));
+    tocsin.resolve("Throughout", 60);
+    blip(&mut tocsin, "After", 800);
+
+    let history = tocsin.sources().history.unwrap();
+    for (text, hours_from) in [("", None), ("e", Some(at(0))), ("h", None), ("h", Some(at(0)))] {
+        let (since, until, text) = (Some(at(360)), Some(at(480)), text.to_owned());
+        let search =
+            Search { text, since, until, hours_from, with_firings: true, ..Search::default() };
+        let entries = history.search(&search).unwrap().entries;
+        let rows = Vec::from_iter(entries.iter().map(|it| (&*it.alertname, it.outcome.as_str())));
+        if search.text == "e" {
+            assert_eq!(rows, []);
+            continue;
+        }
+        assert_eq!(rows, [("Within", "notified"), ("Throughout", "fired")]);
+        assert!(entries[1].reason.starts_with("Ended after 11m."), "{entries:#?}");
+        assert_eq!(entries[1].answer.as_ref().unwrap().name, "Notified");
+    }
 }
 
 #[test]

@@ -5,16 +5,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::Activity;
 use crate::model::{
-    Hold, PageOutcome, PageReason, UpstreamMute, WordedOutcome, truncate_for_display,
+    Hold, Outcome, PageOutcome, PageReason, UpstreamMute, WordedOutcome, truncate_for_display,
 };
 use crate::views::report::coverage::{CURRENT, Periods};
-use crate::views::report::response::{Example, Got, PagedRow, Report};
+use crate::views::report::response::{AnswerTotal, Example, Got, PagedRow, Report};
 use crate::views::report::rows::{MAX_ALERTS, Tally, alertname, first, labels, shown};
 use crate::views::report::should_page::Paged;
 
 const MAX_ROWS: usize = 100;
 /// How many firings a row names.
 const MAX_EXAMPLES: usize = 20;
+const FINAL_ANSWERS: [Outcome; 8] = [
+    Outcome::BackupPaged,
+    Outcome::Missed,
+    Outcome::Paged,
+    Outcome::ProbablyPaged,
+    Outcome::Notified,
+    Outcome::Unknown,
+    Outcome::NotNotified,
+    Outcome::NoPageDue,
+];
 
 /// What the firings of one row share. The rows are sorted by these fields, in this order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -56,6 +66,14 @@ pub(super) fn add_outcome_totals(report: &mut Report, all: &[Paged], periods: &P
         (outcome, periods.pair(periods.count(times)))
     });
     report.page_outcomes = Some(outcomes.into());
+
+    // A local pager can make up for a missed page, so the answers may differ from those outcomes.
+    let total = |outcome: Outcome| {
+        let times = all.iter().filter(|it| it.answer.outcome == outcome).map(|it| it.at);
+        let firings = periods.pair(periods.count(times));
+        AnswerTotal { outcome, name: outcome.name().to_owned(), firings }
+    };
+    report.answers = FINAL_ANSWERS.map(total).into();
 }
 
 /// `all` is sorted by time.

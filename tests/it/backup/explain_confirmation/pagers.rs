@@ -101,7 +101,7 @@ async fn the_views_tell_pages_from_chat_before_and_during_an_outage() {
     let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
     let rows: Vec<String> = report.lines().map(words).collect();
     let row = |part: &str| rows.iter().position(|row| row.contains(part)).expect(&report);
-    assert!(row("ongoing http://127.0.0.1") < row("Recorded pages 2"), "{report}");
-    assert_eq!(row("All notifications 3"), row("Recorded pages 2") + 1, "{report}");
+    assert!(row("ongoing http://127.0.0.1") < row("Pages, with repeats 2"), "{report}");
+    assert_eq!(row("Notifications 3"), row("Pages, with repeats 2") + 1, "{report}");
     assert!(!report.contains("Chatty"), "{report}");
 }

@@ -144,15 +144,16 @@ impl Interview {
                 ));
             }
         } else {
-            // The report counts a firing that still waits. In virtual time, one that waited for tocsin's
+            // A firing that still waits has reached no one. In virtual time, one that waited for tocsin's
             // restart can arrive in the same instant as its resolve, which `explain` takes for a success.
             let has_downtime = script.episodes.iter().any(|it| it.disturbance.downtime().is_some());
             let table = if own == Own::NoOne { "notForwarded" } else { "unreached" };
+            let waiting = if own == Own::NoOne { 0 } else { count(&["waiting"]) };
             pairs.push((
                 table,
                 listed(table, &|_| true),
                 count(&["not_forwarded"]),
-                count(&["waiting"]) + usize::from(has_downtime),
+                waiting + usize::from(has_downtime),
             ));
         }
         for (what, rows, firings, open) in pairs {
@@ -180,9 +181,10 @@ fn answers_for<'a>(row: &'a Value, script: &Script) -> Option<Vec<&'a str>> {
         "notified" if row["fallback"] == true => return Some(vec!["backup_paged"]),
         "notified" if !has_backup(script) => vec!["paged"],
         "alertmanager_notified" => return Some(vec!["paged", "backup_paged"]),
-        "not_forwarded" if row["why"] == "waiting" => vec!["waiting"],
+        // These describe only forwarding, which decides no answer beside a backup.
+        "waiting" | "not_forwarded" if has_backup(script) => return None,
         "possibly_missed" => vec!["unknown"],
-        same @ ("not_forwarded" | "missed" | "probably_paged") => vec![same],
+        same @ ("waiting" | "not_forwarded" | "missed" | "probably_paged") => vec![same],
         _ => return None,
     };
     if script.setup.own == Own::LocalRoutes {
