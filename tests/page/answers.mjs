@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { newPage } from './browser.mjs';
+import { listTests, outageTests } from './lists.mjs';
 import { eventually, get, silence } from './muting.mjs';
 import { SIZES } from './sidecars.mjs';
 import { startTocsin } from './tocsin.mjs';
@@ -29,18 +30,24 @@ function routes(address, receiver) {
         { matchers: ['team=quick'], group_wait: '0s', group_interval: '1s' },
         ...(receiver === 'pager' ? [{ matchers: ['team=paged'], group_wait: '0s', group_interval: '1s' }] : []),
         { matchers: ['team=night'], mute_time_intervals: ['always'] },
+        { matchers: ['team=low'], receiver: receiver === 'sms' ? 'nobody' : receiver },
       ],
     },
     inhibit_rules: [{ source_matchers: ['alertname=Source'], target_matchers: ['alertname=Target'] }],
     time_intervals: [{ name: 'always', time_intervals: [{ weekdays: ['sunday:saturday'] }] }],
-    receivers: [{ name: receiver, webhook_configs: [{ url: `${address}/200/${receiver}` }] }],
+    receivers: [{ name: receiver, webhook_configs: [{ url: `${address}/200/${receiver}` }] }, ...(receiver === 'sms' ? [{ name: 'nobody' }] : [])],
   });
 }
 
 function startIn(setup, alertmanager, address) {
   const alerting = {
     alert_relabel_configs: [{ source_labels: ['alertname'], regex: 'Noise', action: 'drop' }],
-    alertmanagers: [{ static_configs: [{ targets: [new URL(alertmanager.url).host] }] }],
+    alertmanagers: [
+      {
+        static_configs: [{ targets: [new URL(alertmanager.url).host, 'retired.invalid:9093'] }],
+        relabel_configs: [{ source_labels: ['__address__'], regex: 'retired.*', action: 'drop' }],
+      },
+    ],
   };
   const jobs = [{ name: 'dump', matchers: ['alertname=Dump'], count_resolved: true, within: '1d' }];
   const files = { 'prometheus.yml': JSON.stringify({ alerting }), 'jobs.yml': JSON.stringify({ expected_alerts: jobs }) };
@@ -51,7 +58,7 @@ function startIn(setup, alertmanager, address) {
   }
   if (setup === 'both roots') {
     files['fallback.yml'] = routes(address, 'sms');
-    flags.push('--delivery.pagers=pager/webhook', '--delivery.confirm-interval=500ms');
+    flags.push('--delivery.pagers=pager/webhook', '--delivery.confirm-interval=500ms', '--delivery.fallback-on=alertname=Forced');
   }
   return startTocsin({ files, flags });
 }
@@ -145,7 +152,7 @@ const tests = {
       assert.equal(await page.locator('tr.matched[data-tone=green]').count(), 0);
     }
 
-    for (const typed of ['severity:critical', '{"team": "night"}']) {
+    for (const typed of ['severity:critical', 'severity:critical team=db', '{"team": "night"}']) {
       await open(`routes?filter=${encodeURIComponent(typed)}`);
       await page.getByText('Write each label as name="value".').waitFor();
       assert.equal(await page.locator('tr.matched').count(), 0);
@@ -183,14 +190,16 @@ const tests = {
     await open('delivery?part=tocsin');
     const pending = page.getByRole('list', { name: 'Pending' }).locator('li', { hasText: LONG });
     await pending.getByText('will be delivered late').waitFor();
-    assert.equal(await pending.count(), 1);
-    assert.ok(await pending.locator('.labels').evaluate(it => it.scrollWidth <= it.clientWidth));
+    await pending.getByText('Its resolve is waiting').waitFor();
+    assert.ok(await pending.locator('.labels').first().evaluate(it => it.scrollWidth <= it.clientWidth));
     await page.setViewportSize(SIZES.wide);
 
     await alertmanager.start();
     await eventually(async () => (await get(tocsin, 'v1/report')).forwardedLate.some(it => it.alertname === 'Late'));
     await open('report');
     await page.getByRole('region', { name: 'Forwarded late' }).getByText('Late', { exact: true }).waitFor();
+    await open('history');
+    await page.locator('.log li', { hasText: /Late.*Forwarded \d+s late/s }).waitFor();
     if (setup === 'a forwarder') assert.match(await openRow(site, 'Late', /Forwarded \d+s late/), /^Forwarded \d+s late/);
   },
 
@@ -216,7 +225,7 @@ export function testAnswers(browser, { address }, report) {
       await page.goto(`${tocsin.url}#/${hash}`);
       await page.reload();
     };
-    for (const [name, test] of Object.entries(tests))
+    for (const [name, test] of Object.entries({ ...listTests, ...tests, ...outageTests }))
       await report(`answers: ${name} (${setup})`, () => test({ page, open, tocsin, alertmanager, setup }));
     await context.close();
     await Promise.all([tocsin.remove(), alertmanager.remove()]);

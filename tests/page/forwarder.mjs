@@ -22,7 +22,7 @@ async function eventsWait(page, tocsin, alertmanager) {
   await untilTimedOut(tocsin);
   await page.goto(tocsin.url);
   await page.getByRole('link', { name: 'History' }).click();
-  await page.locator('.log .pending', { hasText: /Export.*Waiting/s }).waitFor();
+  await page.locator('.log .waiting', { hasText: /Export.*Waiting/s }).waitFor();
   await page.goto(tocsin.url);
   await page.locator('li.group', { hasText: /Export.*waiting/s }).waitFor();
   assert.equal(await page.locator('li.group').count(), 2);

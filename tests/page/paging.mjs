@@ -65,7 +65,7 @@ async function withLog({ page, tocsin, sentence, part, row, hasOutcome, total, l
   await page.goto(`${tocsin.url}#/silences/new?filter=alertname=ReplicationLag`);
   await page.getByRole('heading', { name: '1 notification for matching alerts' }).waitFor();
   await page.goto(`${tocsin.url}#/report`);
-  await page.getByText('All notifications').waitFor();
+  await page.getByText('Pages, with repeats').waitFor();
   const paged = name => page.getByRole('region', { name: 'Should have paged' }).locator('li', { hasText: name });
   assert.match(await paged('ShopDown').innerText(), /Backup paged\s+Alertmanager had not notified oncall/);
   assert.match(await paged('ReplicationLag').innerText(), /Paged\s+Alertmanager notified db/);
@@ -100,7 +100,7 @@ async function withoutLog({ page, tocsin, row, hasOutcome, total, look }) {
   assert.match(await page.getByRole('row', { name: 'db (webhook)' }).innerText(), /Not failing\s*$/);
   await page.goto(`${tocsin.url}#/report`);
   assert.equal(await total('Probably paged').innerText(), '1');
-  assert.equal(await total('Pages').count(), 0);
+  assert.equal(await total('Pages, with repeats').count(), 0);
 }
 
 async function withFailingBackup({ page, tocsin, row, hasOutcome, look }) {

@@ -85,9 +85,9 @@ export const reportTests = {
     assert.deepEqual(requested.filter(url => url.includes('report')), []);
 
     await page.getByRole('link', { name: 'Report' }).click();
-    assert.equal(await words(tile(page, 'Pages').locator('b')), '3');
+    assert.equal(await words(tile(page, 'Notifications').locator('b')), '3');
     assert.equal(await tile(page, 'Flaps').count(), 0);
-    assert.match(await words(card(page, 'Pages by receiver').locator('tbody')), /^oncall 2 \S payments 1 \S$/);
+    assert.match(await words(card(page, 'Notifications by receiver').locator('tbody')), /^oncall 2 \S payments 1 \S$/);
     await card(page, 'Late or not delivered').getByText('payments/webhook[1]').waitFor();
     await page.getByRole('img', { name: /The busiest hour starts at/ }).waitFor();
     await picture('report', { fullPage: true });
@@ -95,20 +95,20 @@ export const reportTests = {
 
     await page.getByLabel('Labels').fill('team=payments');
     await page.keyboard.press('Enter');
-    await tile(page, 'Pages').getByText('1', { exact: true }).waitFor();
+    await tile(page, 'Notifications').getByText('1', { exact: true }).waitFor();
     await page.getByRole('link', { name: 'Clear filters' }).click();
     await page.getByLabel('Receiver', { exact: true }).fill('oncall');
     await page.keyboard.press('Enter');
-    await tile(page, 'Pages').getByText('2', { exact: true }).waitFor();
+    await tile(page, 'Notifications').getByText('2', { exact: true }).waitFor();
     await page.getByRole('link', { name: 'Clear filters' }).click();
 
     await page.getByRole('button', { name: '30d' }).click();
     await page.getByText('Previous 30d').waitFor();
     await page.getByLabel('Earlier period').click();
-    await card(page, 'Pages by receiver').getByText(/None in this period|Unknown/).waitFor();
+    await card(page, 'Notifications by receiver').getByText(/None in this period|Unknown/).waitFor();
     await picture('report-empty', { fullPage: true });
     await page.getByLabel('Later period').click();
-    await card(page, 'Alerts that paged most').getByRole('link', { name: MARKUP }).click();
+    await card(page, 'Notifications by alert').getByRole('link', { name: MARKUP }).click();
     await page.locator('.log li', { hasText: MARKUP }).waitFor();
     assert.equal(await page.locator('.log li').count(), 1);
   },
@@ -143,13 +143,13 @@ export const reportTests = {
     const tocsin = await start();
     await page.route('**/api/v1/report*', async route => route.fulfill({ json: busyWeek(await (await route.fetch()).json()) }));
     await page.goto(`${tocsin.url}#/report`);
-    assert.equal(await words(tile(page, 'Pages')), 'Pages 88 Up from 60');
+    assert.equal(await words(tile(page, 'Notifications')), 'Notifications 88 Up from 60');
     assert.equal(await words(tile(page, 'Acknowledged')), 'Acknowledged 9');
     await card(page, 'Alertmanager outages').getByText(/Down for 3h/).waitFor();
     assert.match(await words(card(page, 'Backup paged')), /NodeDown 3 alerts Sent to backup/);
-    await page.getByRole('img', { name: 'The busiest hour starts at 10:00, with 12 pages.' }).waitFor();
+    await page.getByRole('img', { name: 'The busiest hour starts at 10:00, with 12 notifications.' }).waitFor();
     const sizes = (bars, side) => bars.evaluateAll((all, side) => all.map(bar => bar.getBBox()[side]), side);
-    const [oncall, before] = await sizes(card(page, 'Pages by receiver').locator('rect'), 'width');
+    const [oncall, before] = await sizes(card(page, 'Notifications by receiver').locator('rect'), 'width');
     const hours = await sizes(page.locator('.hour-chart .current'), 'height');
     assert.deepEqual([oncall / before, hours[10] / hours[3], hours[1]].map(value => value.toFixed(2)), ['2.00', '2.00', '0.00']);
     for (const colorScheme of ['light', 'dark']) {

@@ -373,9 +373,10 @@ const stories = {
     assert.equal(await hours.count(), 24);
     // The first bar leaves when the next hour begins.
     await hours.nth(1).click();
-    await page.getByText('No matching entries').waitFor();
+    // Only one alert has been firing for that long.
+    await page.locator('.log li:only-child', { hasText: 'CertificateExpiresSoon' }).waitFor();
     await page.locator('.hours a[aria-current]').click();
-    await page.locator('.log a').first().waitFor();
+    await page.locator('.log a').nth(1).waitFor();
     assert.doesNotMatch(page.url(), /since/);
   },
 
