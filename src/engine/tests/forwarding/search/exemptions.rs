@@ -464,7 +464,11 @@ fn ends_muted(story: &Story<'_>, source: &Source) -> bool {
                     // tocsin cannot pass the inhibitor's resolve on while it is down.
                     let down =
                         story.faults(it.end, it.end).filter(|fault| hides_pushes(fault, inhibitor));
-                    let timeout = story.script.removal(inhibitor).map_or(0, |_| GRACE + VALIDITY);
+                    // A rule engine that is down at that time sends no resolve either.
+                    let mut restarts = story.script.periods_of(Disturbance::RuleEngineRestart);
+                    let times_out = story.script.removal(inhibitor).is_some()
+                        || (inhibitor.is_rule() && restarts.any(|down| down.contains(&it.end)));
+                    let timeout = if times_out { GRACE + VALIDITY } else { 0 };
                     let end = down.map(|it| it.period.end).fold(it.end + timeout, u64::max);
                     it.start <= flush.end && flush.start <= end && it.start < story.script.ending
                 }),
