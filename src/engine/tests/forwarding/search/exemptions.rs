@@ -10,7 +10,7 @@ use super::script::{Kind, RESOLVE_TIMEOUT, Role, Source, VALIDITY};
 use super::senders::REPEAT_INTERVAL;
 use super::setup::Recipe;
 use crate::engine::tests::world::{
-    Condition, DEADLINE, Disturbance, Episode, MINUTE, Part, SAVE_INTERVAL, Skew,
+    Condition, DEADLINE, Disturbance, Episode, MINUTE, Part, SAVE_INTERVAL, STEP, Skew,
 };
 
 /// tocsin assumes this delay if Alertmanager's metrics do not show it.
@@ -369,6 +369,10 @@ fn awaits_other_sender(story: &Story<'_>, at: u64) -> bool {
         story.faults(0, at).any(|it| it.disturbance == Disturbance::RuleEngineRestart);
     let is_awaited =
         source.is_rule() && (setup.recipe == Recipe::Beside || (has_restart && !setup.has_grace()));
+    if (source.is_rule() || source.kind == Kind::Bypass) && is_refill_hindered(story, at) {
+        return story.group().count() > 1;
+    }
+
     let recent = || story.faults(at.saturating_sub(story.recovery() + setup.start_delay), at);
     if is_awaited {
         return story.group().count() > 1 && recent().any(delays_alerts);
@@ -385,6 +389,19 @@ fn awaits_other_sender(story: &Story<'_>, at: u64) -> bool {
     };
     source.kind == Kind::Bypass
         && recent().any(|it| it.disturbance.restarts_alertmanager() && has_news(it))
+}
+
+/// Returns true if a second fault, which lasts until about `at`, has hidden a restart from tocsin or cut it
+/// off before the senders' next resend.
+fn is_refill_hindered(story: &Story<'_>, at: u64) -> bool {
+    let mut restarts = story.faults(0, at).filter(|it| it.disturbance.restarts_alertmanager());
+    restarts.any(|restart| {
+        let mut faults = story.faults(restart.period.end, restart.period.end + RESEND_TIME);
+        restart.period.end <= at
+            && faults.any(|it| {
+                hides_status(it) && (it.period.start..=it.period.end + STEP).contains(&at)
+            })
+    })
 }
 
 /// Returns true if a fault has delayed the alert into the time between a replica's flush and its turn `at`.
