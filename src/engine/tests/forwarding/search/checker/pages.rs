@@ -152,6 +152,7 @@ impl Story<'_> {
     fn is_knowingly_sent_late(&self) -> bool {
         let may_mislead = |it: &Episode| {
             it.disturbance.downtime().is_some()
+                || it.disturbance == Disturbance::RejectedPushes
                 || it.disturbance == Disturbance::ClockSetBack
                 || it.disturbance == Disturbance::ChangedEntry
                 || it.disturbance == Disturbance::ChangedPassword
