@@ -39,6 +39,7 @@ pub(super) enum Cause {
     OtherSender,
     StaleFlush,
     FlakyLink,
+    RemovedReplica,
 }
 
 const PAGE: &[Harm] = &[Harm::LostPage, Harm::LatePage];
@@ -46,7 +47,7 @@ const PAGE: &[Harm] = &[Harm::LostPage, Harm::LatePage];
 const OPEN: &[Harm] = &[Harm::OpenIncident, Harm::LostPage];
 
 /// Each with the harms that it may excuse, and the words that begin its entry.
-const CAUSES: [(Cause, &[Harm], &str); 21] = [
+const CAUSES: [(Cause, &[Harm], &str); 22] = [
     (Cause::BrokenPager, PAGE, "Alertmanager accepts the alert, but pages no one"),
     (Cause::FailedResolve, OPEN, "The pager fails during a page or its resolve"),
     (Cause::LostLog, OPEN, "Alertmanager loses its notification log"),
@@ -76,6 +77,7 @@ const CAUSES: [(Cause, &[Harm], &str); 21] = [
         "A replica sends a resolve after waiting for its turn",
     ),
     (Cause::FlakyLink, &[Harm::FalseResolve], "Only some requests get through in time"),
+    (Cause::RemovedReplica, &[Harm::FalseResolve], "A replica has left discovery"),
 ];
 
 pub(super) fn cause_of(finding: &Finding<'_>) -> Option<Cause> {
@@ -175,6 +177,7 @@ impl Cause {
                     && story.observed.tocsin.sent_late.contains(&story.source.name)
                     && story.faults(firing.start, firing.end).next().is_some()
             }
+            Self::RemovedReplica => is_at_pager && refires_at_removed_replica(story, at),
             Self::FlakyLink => is_at_pager && has_flaky_link(story, at),
             Self::StaleFlush if harm == Harm::Reopened => {
                 is_at_pager && closes_during_a_wait(story, at)
@@ -347,6 +350,20 @@ fn has_late_inhibitor_at_twin(story: &Story<'_>) -> bool {
         && story.source.role == Role::Target
         && !story.source.is_rule()
         && inhibitors(story).any(is_late)
+}
+
+/// Returns true if a replica outside discovery has got an event's resolve, and flushes it `at` a time when
+/// the event fires again. It is sent no new firings.
+fn refires_at_removed_replica(story: &Story<'_>, at: u64) -> bool {
+    let (setup, firing) = (&story.script.setup, story.firing_before(at));
+    let earlier = story.firings.iter().rfind(|it| it.end < firing.start);
+    earlier.filter(|_| story.source.kind == Kind::Job).is_some_and(|earlier| {
+        let mut faults = story.faults(earlier.end, earlier.end);
+        at <= earlier.end + MINUTE + setup.group_interval
+            && faults.any(|it| {
+                it.disturbance == Disturbance::NotDiscovered && firing.start < it.period.end
+            })
+    })
 }
 
 /// Returns true if the link has applied requests late, or without a response.
