@@ -14,6 +14,7 @@ use super::script::{Role, Script, Source};
 use super::setup::{Own, Setup};
 use super::{for_each_case, sample, selected};
 use crate::engine::tests::simulation::ceilings::{Rate, Violations};
+use crate::engine::tests::world::Skew;
 use crate::seeds;
 
 /// Why two plays may differ.
@@ -24,6 +25,9 @@ enum Excuse {
     /// A backup's more frequent probes have found a fault or its end at another time. That moves the
     /// flushes, and a short firing can fall between two.
     Probes,
+    /// An Alertmanager whose clock is behind has ignored a resolve, and paged for the ended alert. Whether
+    /// tocsin's repeat comes before the next fault is a race.
+    SlowClock,
 }
 
 const CEILINGS: [(Excuse, Rate); 2] =
@@ -43,6 +47,8 @@ fn with_options(plain: Setup) -> [(&'static str, Setup); 5] {
 struct Loss {
     /// It is only the page of a firing that lasts for less than two `group_interval`s.
     is_short: bool,
+    /// The plain play has flushed those pages after their ends, and without late delivery.
+    is_overdue: bool,
     timelines: String,
 }
 
@@ -58,8 +64,11 @@ fn loss(script: &Script, source: &Source, plays: &[Observed; 2]) -> Option<Loss>
     let is_short = |it: &&Range<u64>| {
         it.start < script.ending && it.end - it.start < 2 * script.setup.group_interval
     };
+    let is_overdue = |it: &&Range<u64>| plain.received.page_in(it).is_none();
     (!lost.is_empty() || stays_open).then(|| Loss {
         is_short: !stays_open && lost.iter().all(is_short),
+        is_overdue: lost.iter().all(is_overdue)
+            && !plays[0].tocsin.sent_late.contains(&source.name),
         timelines: format!("{}:{}; plain:{}", source.name, other.received, plain.received),
     })
 }
@@ -74,6 +83,8 @@ fn excuse(script: &Script, source: &Source, option: &Setup, loss: &Loss) -> Opti
         None
     } else if loss.is_short && matches!(option.own, Own::Backup | Own::Both) {
         Some(Excuse::Probes)
+    } else if loss.is_short && loss.is_overdue && matches!(option.skew, Skew::Behind(_)) {
+        Some(Excuse::SlowClock)
     } else {
         (changes_grace && script.sources.iter().any(|it| it.is_rule() && is_linked(it)))
             .then_some(Excuse::Grace)
