@@ -1,4 +1,5 @@
-//! Plays each script with local routes, with a backup, and with both. No receiver may see a difference.
+//! Plays each script with local routes, with a backup, and with both. No receiver may see a difference,
+//! apart from the one that [`Excuse`] names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -8,8 +9,28 @@ use super::run::{Message, Played, play};
 use super::script::{Kind, Script, Source};
 use super::setup::{Own, Recipe, Setup};
 use super::{for_each_case, sample};
+use crate::engine::tests::simulation::ceilings::{Rate, Violations};
 use crate::engine::tests::world::{Disturbance, Episode};
 use crate::seeds;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Excuse {
+    /// Local routes give a polled rule's alert the grace. If its rule is removed, tocsin ends that grace, and
+    /// forwards the end. So Alertmanager notifies the alert's group a little sooner than after a timeout.
+    RemovedRule,
+}
+
+const CEILINGS: [(Excuse, Rate); 1] = [(Excuse::RemovedRule, Rate { count: 3, runs: 2276 })];
+
+fn excuse(script: &Script, difference: &str) -> Option<Excuse> {
+    let is_about = |it: &Source| {
+        ["lacks", "gains"]
+            .iter()
+            .any(|how| difference.starts_with(&format!("pager {how} {} ", it.group)))
+    };
+    let mut removed = script.sources.iter().filter(|it| script.removal(it).is_some());
+    (script.setup.is_polled && removed.any(is_about)).then_some(Excuse::RemovedRule)
+}
 
 fn played(script: &Script, own: Own) -> Played {
     play(&Script { setup: Setup { own, ..script.setup }, ..script.clone() }).0
@@ -51,16 +72,22 @@ fn differences(script: &Script) -> Vec<String> {
 }
 
 fn assert_same(numbers: impl Iterator<Item = u64>) {
-    let failures = Mutex::new(Vec::new());
+    let results = Mutex::new((Violations::default(), Vec::new()));
     for_each_case(numbers, |number, script| {
-        let found = differences(&script);
+        let mut found = differences(&script);
+        let excuses = BTreeSet::from_iter(found.iter().filter_map(|it| excuse(&script, it)));
+        found.retain(|it| excuse(&script, it).is_none());
+
+        let (excused, failures) = &mut *results.lock().unwrap();
+        excused.add_counts(number, excuses.into_iter().map(|it| (it, 1)));
         if !found.is_empty() {
-            failures.lock().unwrap().push(format!("case {number}: {script}{}", found.join("\n")));
+            failures.push(format!("case {number}: {script}{}", found.join("\n")));
         }
     });
 
-    let failures = failures.into_inner().unwrap();
+    let (excused, failures) = results.into_inner().unwrap();
     assert!(failures.is_empty(), "{} cases:\n{}", failures.len(), failures.join("\n\n"));
+    excused.assert_within(&CEILINGS);
 }
 
 #[test]
