@@ -30,8 +30,11 @@ enum Excuse {
     SlowClock,
 }
 
-const CEILINGS: [(Excuse, Rate); 2] =
-    [(Excuse::Grace, Rate { count: 4, runs: 160 }), (Excuse::Probes, Rate { count: 5, runs: 160 })];
+const CEILINGS: [(Excuse, Rate); 3] = [
+    (Excuse::Grace, Rate { count: 4, runs: 160 }),
+    (Excuse::Probes, Rate { count: 5, runs: 160 }),
+    (Excuse::SlowClock, Rate { count: 1, runs: 697 }),
+];
 
 fn with_options(plain: Setup) -> [(&'static str, Setup); 5] {
     [

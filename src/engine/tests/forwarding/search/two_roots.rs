@@ -20,7 +20,7 @@ enum Excuse {
     RemovedRule,
 }
 
-const CEILINGS: [(Excuse, Rate); 1] = [(Excuse::RemovedRule, Rate { count: 3, runs: 2276 })];
+const CEILINGS: [(Excuse, Rate); 1] = [(Excuse::RemovedRule, Rate { count: 3, runs: 1198 })];
 
 fn excuse(script: &Script, difference: &str) -> Option<Excuse> {
     let is_about = |it: &Source| {
