@@ -9,7 +9,7 @@ use crate::config::PagerList;
 use crate::daemon::Options;
 use crate::daemon::flag_parsers::{ServerUrl, parse_alert_name, parse_one_selector};
 use crate::engine::PagingFlags;
-use crate::model::Matchers;
+use crate::model::{Matchers, PathFlag};
 
 #[derive(Debug, Args)]
 pub(crate) struct AuditOptions {
@@ -18,14 +18,15 @@ pub(crate) struct AuditOptions {
         value_parser = ServerUrl::PROMETHEUS)]
     pub(super) prometheus_url: Url,
     /// File with the CA and the credentials for Prometheus, in http_config format.
-    #[arg(long = "prometheus.http.config.file", value_name = "FILE")]
+    #[arg(long = "prometheus.http.config.file", value_name = "FILE",
+        value_parser = PathFlag::NonEmpty)]
     pub(super) prometheus_http_config: Option<PathBuf>,
     /// URL of an Alertmanager to read instead of those that Prometheus lists, for a port-forward or
     /// vmalert. Repeatable.
     #[arg(long = "alertmanager.url", value_name = "URL", value_parser = ServerUrl::ALERTMANAGER)]
     pub(super) alertmanager_urls: Vec<Url>,
     /// File with the CA and the credentials for the Alertmanagers, in http_config format.
-    #[arg(long = "http.config.file", value_name = "FILE")]
+    #[arg(long = "http.config.file", value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     pub(super) http_config: Option<PathBuf>,
     /// The integrations that wake a person, separated by commas, such as pagerduty,oncall/slack.
     #[arg(long = "delivery.pagers", value_name = "LIST")]

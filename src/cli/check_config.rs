@@ -14,6 +14,7 @@ use crate::config::{
     AlertmanagerFile, ConfigError, FileKind, LoneFile, PrometheusConfig, TocsinFile, WarningCode,
 };
 use crate::daemon::{self, CheckedConfig, ESCALATION_IN_BACKUP, Options};
+use crate::model::PathFlag;
 
 /// These flags only say how to read a file, so they do not make several files one configuration.
 const SYNTAX_FLAGS: [&str; 2] = ["config.expand-env", "enable-feature"];
@@ -24,7 +25,7 @@ pub(super) struct CheckConfig {
     /// Files to check, as if each were a --config.file. With a tocsin.yml or a flag of the server,
     /// they are checked together. A discovery file or a web configuration is checked alone.
     /// Default: standard input.
-    #[arg(value_name = "FILE")]
+    #[arg(value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     files: Vec<PathBuf>,
     /// Check the files together, also look for surprising settings, and exit 1 on any warning.
     #[arg(long)]

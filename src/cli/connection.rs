@@ -1,6 +1,6 @@
 //! A client for the API of a running tocsin.
 
-use std::ffi::OsString;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 
 use super::amtool::{http_client, split_credentials};
 use crate::config;
-use crate::model::{Endpoint, complete_url, printable_line, redact_login};
+use crate::model::{Endpoint, PathFlag, complete_url, printable_line, redact_login};
 use crate::net::{HttpClient, Request, Response};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
@@ -37,8 +37,9 @@ pub(super) struct Connection {
     url: String,
     /// File with the CA, client certificate and credentials, in http_config format. Also read from
     /// TOCSIN_HTTP_CONFIG_FILE.
-    #[arg(long = "http.config.file", value_name = "FILE", help_heading = HEADING)]
-    http_config: Option<OsString>,
+    #[arg(long = "http.config.file", value_name = "FILE", help_heading = HEADING,
+        value_parser = PathFlag::MayBeEmpty)]
+    http_config: Option<PathBuf>,
     /// Timeout for a response.
     #[arg(long, value_name = "DURATION", default_value = "10s",
         value_parser = crate::model::parse_flag_duration, help_heading = HEADING)]
@@ -46,7 +47,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    pub(super) fn new(url: String, http_config: Option<OsString>, timeout: Duration) -> Self {
+    pub(super) fn new(url: String, http_config: Option<PathBuf>, timeout: Duration) -> Self {
         Self { url, http_config, timeout }
     }
 

@@ -370,6 +370,7 @@ fn expand_negations(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::flags::is_path;
     use crate::daemon::TemplateFileError;
 
     fn parse(arguments: &[&str]) -> Result<CommandLine, clap::Error> {
@@ -423,6 +424,25 @@ mod tests {
                 "{switch} is not a flag"
             );
         }
+    }
+
+    #[test]
+    fn every_path_flag_rejects_a_url_without_quoting_it() {
+        let (mut commands, mut tried) = (vec![CommandLine::command()], 0);
+        while let Some(command) = commands.pop() {
+            for flag in command.get_arguments().filter(|flag| is_path(flag)) {
+                let prefix = flag.get_long().map(|name| format!("--{name}=")).unwrap_or_default();
+                let arguments = ["tocsin".to_owned(), format!("{prefix}https://a/hunter2")];
+                let error =
+                    command.clone().try_get_matches_from(arguments).unwrap_err().to_string();
+
+                assert!(error.contains("must be a path, not a URL"), "{command} {prefix}: {error}");
+                assert!(!error.contains("hunter2"), "{error}");
+                tried += 1;
+            }
+            commands.extend(command.get_subcommands().cloned());
+        }
+        assert!(tried > 20, "{tried}");
     }
 
     #[test]

@@ -16,7 +16,7 @@ use crate::config::Config;
 use crate::config::alertmanager::ReceiverConfig;
 use crate::daemon::clock::now;
 use crate::daemon::{load_templates, matcher_mode};
-use crate::model::{LabelSet, MatcherMode, complete_url, printable};
+use crate::model::{LabelSet, MatcherMode, PathFlag, complete_url, printable};
 use crate::notify::{
     Delivered, Failure, Integration, Metrics, NotifyContext, Sample, SeriesLabels, WarningKind,
     build_receiver_integrations,
@@ -39,7 +39,8 @@ pub(super) struct Test {
     receiver: String,
 
     /// The alertmanager.yml. As with the server, a prometheus.yml may be passed too.
-    #[arg(long = "config.file", value_name = "FILE", default_value = "alertmanager.yml")]
+    #[arg(long = "config.file", value_name = "FILE", default_value = "alertmanager.yml",
+        value_parser = PathFlag::NonEmpty)]
     config_file: Vec<PathBuf>,
 
     /// Replace `${NAME}` in configuration values with that environment variable.

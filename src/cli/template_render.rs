@@ -10,6 +10,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use jiff::tz::TimeZone;
 
 use crate::daemon::load_templates;
+use crate::model::PathFlag;
 use crate::template::{Environment, Time, Zone};
 
 #[derive(Debug, Subcommand)]
@@ -21,7 +22,8 @@ pub(super) enum Template {
 #[derive(Debug, Args)]
 pub(super) struct Render {
     /// Glob of template files to load. Repeatable, and may match nothing.
-    #[arg(long = "template.glob", value_name = "PATTERN", required = true)]
+    #[arg(long = "template.glob", value_name = "PATTERN", required = true,
+        value_parser = PathFlag::NonEmpty)]
     globs: Vec<PathBuf>,
 
     /// The template to render.
@@ -33,7 +35,7 @@ pub(super) struct Render {
     kind: Kind,
 
     /// JSON file with the notification data, in the webhook's format. Default: two sample alerts.
-    #[arg(long = "template.data", value_name = "FILE")]
+    #[arg(long = "template.data", value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     data: Option<PathBuf>,
 }
 

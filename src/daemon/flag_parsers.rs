@@ -1,10 +1,9 @@
 //! Parses the values of the server's flags that need more than `FromStr`.
 
 use std::fmt::Display;
-use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::{PathBufValueParser, TypedValueParser};
+use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use http::Method;
 use url::Url;
@@ -85,28 +84,6 @@ impl TypedValueParser for HeartbeatUrl {
         let form = "--heartbeat.url must be an HTTP or HTTPS URL";
         let url = parse_http_url(&value.to_string_lossy()).map_err(|cause| invalid(form, cause))?;
         SecretUrl::new(url.as_str()).map_err(|_invalid| invalid(form, AddressError::Host))
-    }
-}
-
-/// Parses `--heartbeat.url-file`. Errors name the path, so it must not be the secret itself.
-#[derive(Clone)]
-pub(super) struct HeartbeatUrlFile;
-
-impl TypedValueParser for HeartbeatUrlFile {
-    type Value = PathBuf;
-
-    fn parse_ref(
-        &self,
-        command: &clap::Command,
-        flag: Option<&clap::Arg>,
-        value: &std::ffi::OsStr,
-    ) -> Result<PathBuf, clap::Error> {
-        if value.to_string_lossy().contains("://") {
-            let message = "--heartbeat.url-file must be a path, not a URL. Put the URL in a file, \
-                           or use --heartbeat.url\n";
-            return Err(clap::Error::raw(ErrorKind::ValueValidation, message));
-        }
-        PathBufValueParser::new().parse_ref(command, flag, value)
     }
 }
 

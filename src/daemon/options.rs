@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::builder::{ArgPredicate, OsStringValueParser, TypedValueParser};
+use clap::builder::ArgPredicate;
 use clap::{Args, FromArgMatches as _};
 use http::Method;
 use url::Url;
@@ -13,8 +13,8 @@ use url::Url;
 use super::clock;
 use super::features::Features;
 use super::flag_parsers::{
-    HeartbeatUrl, HeartbeatUrlFile, ServerUrl, negative_is_zero, parse_alert_name, parse_exception,
-    parse_grace, parse_method, parse_mode, parse_one_selector, parse_poll_interval, parse_trigger,
+    HeartbeatUrl, ServerUrl, negative_is_zero, parse_alert_name, parse_exception, parse_grace,
+    parse_method, parse_mode, parse_one_selector, parse_poll_interval, parse_trigger,
 };
 use super::flags::ConnectFlags;
 use super::host::{memory, open_files};
@@ -26,8 +26,8 @@ use crate::engine::{self, MatcherDefinition, Pagers, PagingFlags, StoreLimits};
 use crate::gossip::ClusterOptions;
 use crate::history::PushKind;
 use crate::model::{
-    MatchType, Matcher, MatcherMode, Matchers, Regex, parse_flag_duration as parse_duration,
-    parse_positive_duration as parse_positive, parse_size,
+    MatchType, Matcher, MatcherMode, Matchers, PathFlag, Regex,
+    parse_flag_duration as parse_duration, parse_positive_duration as parse_positive, parse_size,
 };
 use crate::net::{ListenAddress, UserSource};
 use crate::{history, journal};
@@ -93,12 +93,14 @@ pub struct Options {
     /// the flag once for each file.
     #[arg(long = "config.file", help_heading = CONFIGURATION, value_name = "FILE",
         default_value = "prometheus.yml",
-        default_value_if("prometheus_url", ArgPredicate::IsPresent, None))]
+        default_value_if("prometheus_url", ArgPredicate::IsPresent, None),
+        value_parser = PathFlag::NonEmpty)]
     pub config_files: Vec<PathBuf>,
 
     /// File with local routes, in the format of alertmanager.yml. They get every alert, beside the
     /// Alertmanagers and a backup.
-    #[arg(long = "delivery.local-routes", help_heading = CONFIGURATION, value_name = "FILE")]
+    #[arg(long = "delivery.local-routes", help_heading = CONFIGURATION, value_name = "FILE",
+        value_parser = PathFlag::NonEmpty)]
     pub local_routes: Option<PathBuf>,
 
     /// When tocsin notifies the receivers of its alertmanager.yml. fallback: only for alerts that no
@@ -115,7 +117,8 @@ pub struct Options {
     pub prometheus_url: Option<Url>,
 
     /// File with the CA and the credentials for --prometheus.url, in http_config format.
-    #[arg(long = "prometheus.http.config.file", help_heading = CONFIGURATION, value_name = "FILE")]
+    #[arg(long = "prometheus.http.config.file", help_heading = CONFIGURATION, value_name = "FILE",
+        value_parser = PathFlag::NonEmpty)]
     pub prometheus_http_config: Option<PathBuf>,
 
     /// Interval between polls of --prometheus.url, for tests. Other timers scale with it.
@@ -175,7 +178,7 @@ pub struct Options {
 
     /// File that configures TLS and authentication, in Prometheus's exporter-toolkit format.
     #[arg(long = "web.config.file", help_heading = WEB, value_name = "FILE",
-        value_parser = OsStringValueParser::new().map(PathBuf::from))]
+        value_parser = PathFlag::MayBeEmpty)]
     pub web_config_file: Option<PathBuf>,
 
     /// URL at which users reach tocsin, for links in notifications. Default: the host name and the
@@ -203,7 +206,8 @@ pub struct Options {
     pub user_source: Option<UserSource>,
 
     /// Serve the web UI from this directory, for development.
-    #[arg(long = "web.page-folder", help_heading = WEB, value_name = "DIR", hide = true)]
+    #[arg(long = "web.page-folder", help_heading = WEB, value_name = "DIR", hide = true,
+        value_parser = PathFlag::NonEmpty)]
     pub ui_folder: Option<PathBuf>,
 
     /// Maximum open connections. At the limit, idle and slow connections are closed first.
@@ -234,7 +238,7 @@ pub struct Options {
     /// Data directory for the journal, the history, and Alertmanager's `silences` and `nflog`
     /// files.
     #[arg(long = "storage.path", help_heading = STORAGE, value_name = "DIR",
-        default_value = "data/")]
+        default_value = "data/", value_parser = PathFlag::NonEmpty)]
     pub storage_path: PathBuf,
 
     /// Maximum size of old journal segments.
@@ -438,7 +442,7 @@ pub struct Options {
     /// File that contains --heartbeat.url, which keeps it out of the process list. It is read for
     /// each request.
     #[arg(long = "heartbeat.url-file", help_heading = HEARTBEAT, value_name = "FILE",
-        conflicts_with = "heartbeat_url", value_parser = HeartbeatUrlFile)]
+        conflicts_with = "heartbeat_url", value_parser = PathFlag::NonEmpty)]
     pub heartbeat_url_file: Option<PathBuf>,
 
     /// HTTP method of the heartbeat: GET or POST.
@@ -448,7 +452,8 @@ pub struct Options {
 
     /// File with the credentials for the heartbeat, in http_config format. The proxy and the CA
     /// default to those in the receivers' global.http_config.
-    #[arg(long = "heartbeat.http.config.file", help_heading = HEARTBEAT, value_name = "FILE")]
+    #[arg(long = "heartbeat.http.config.file", help_heading = HEARTBEAT, value_name = "FILE",
+        value_parser = PathFlag::NonEmpty)]
     pub heartbeat_http_config: Option<PathBuf>,
 
     /// Let the Alertmanagers' silences mute the local routes too. Disable this for routes that must

@@ -5,13 +5,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::{OsStringValueParser, TypedValueParser as _};
 
 use super::cluster;
 use super::membership::Config;
 use super::peer::{Clock, PeerOptions};
 use super::{GossipError, fallback_name, ulid};
-use crate::model::{Timestamp, parse_flag_duration as parse_duration};
+use crate::model::{PathFlag, Timestamp, parse_flag_duration as parse_duration};
 use crate::net::PeerTls;
 
 /// Set on each flag, because `next_help_heading` would also apply to the flags that follow these.
@@ -164,7 +163,7 @@ pub struct ClusterOptions {
 
     /// Config file that enables mutual TLS for all cluster traffic.
     #[arg(long = "cluster.tls-config", help_heading = HEADING, value_name = "FILE",
-        value_parser = OsStringValueParser::new().map(PathBuf::from))]
+        value_parser = PathFlag::MayBeEmpty)]
     pub tls_config: Option<PathBuf>,
 
     /// Advertise a public IP if this host has no private one. Without --cluster.tls-config, cluster

@@ -31,6 +31,8 @@ mod matcher_mistakes;
 mod matcher_sets;
 mod notification;
 mod outcome;
+#[cfg(feature = "sidecar")]
+mod path_flag;
 mod percent;
 mod printable;
 mod quote;
@@ -109,6 +111,8 @@ pub use self::outcome::loss::PageLoss;
 pub use self::outcome::pages_missed::PagesMissed;
 pub use self::outcome::progress::Progress;
 pub use self::outcome::words::{WordedOutcome, utc};
+#[cfg(feature = "sidecar")]
+pub(crate) use self::path_flag::PathFlag;
 pub use self::percent::{hex, percent_encode, query_escape};
 pub use self::printable::{
     clip, name_list, printable, printable_line, sentence, truncate_for_display,

@@ -1,8 +1,8 @@
 //! Hands a job's alerts to tocsin: through the spool if possible, and by a push.
 
-use std::ffi::OsStr;
 use std::io;
 use std::os::fd::AsFd as _;
+use std::path::Path;
 use std::time::Duration;
 
 use http::StatusCode;
@@ -87,7 +87,7 @@ impl<'a> Outbox<'a> {
         runtime.block_on(async {
             let (url, login) = split_credentials(&self.url);
             let endpoint = Endpoint::parse(&url)?;
-            let file = self.http_config.as_deref().map(OsStr::new);
+            let file = self.http_config.as_deref().map(Path::new);
             let http = http_client_as(JOB_USER_AGENT, &endpoint, login, file)?;
             let alerts = std::slice::from_ref(alert);
 

@@ -5,8 +5,7 @@ mod arguments;
 mod labels;
 mod print;
 
-use std::ffi::{OsStr, OsString};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -25,7 +24,7 @@ use super::connection::Connection;
 use crate::config::{Authentication, BasicAuth, HttpClientConfig, Position, Secret, Source};
 use crate::daemon::{COMMAND_USER_AGENT, matcher_mode};
 use crate::model::{
-    ApiTime, Endpoint, MatcherMode, parse_flag_duration, parse_http_url, printable,
+    ApiTime, Endpoint, MatcherMode, PathFlag, parse_flag_duration, parse_http_url, printable,
 };
 use crate::net::{ClientOptions, HttpClient};
 use crate::template::{Time, Zone};
@@ -77,8 +76,9 @@ pub(super) struct Amtool {
     pub(super) timeout: Duration,
     /// File with the CA, client certificate and credentials, in http_config format. Also read from
     /// TOCSIN_HTTP_CONFIG_FILE.
-    #[arg(long = "http.config.file", value_name = "FILE", help_heading = HEADING)]
-    http_config: Option<OsString>,
+    #[arg(long = "http.config.file", value_name = "FILE", help_heading = HEADING,
+        value_parser = PathFlag::MayBeEmpty)]
+    http_config: Option<PathBuf>,
     /// Warn if the Alertmanager is too old for negative matchers.
     #[arg(long = "version-check", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", default_value_t = true, action = clap::ArgAction::Set,
@@ -136,7 +136,7 @@ impl Amtool {
         let Some(text) = &self.url else { bail!("required flag --alertmanager.url not provided") };
         // An empty URL means `localhost:9093`, as in amtool.
         let text = if text.is_empty() { "http://localhost:9093" } else { text.as_str() };
-        let file = self.http_config.as_deref().filter(|file| !file.is_empty());
+        let file = self.http_config.as_deref().filter(|file| !file.as_os_str().is_empty());
         let (text, login) = split_credentials(text);
         if login.is_some() && file.is_some() {
             bail!("the URL has credentials, and http.config.file is set too; remove one of them");
@@ -188,7 +188,7 @@ fn is_older(version: &str, than: [u32; 2]) -> bool {
 pub(super) fn http_client(
     endpoint: &Endpoint,
     login: Option<BasicAuth>,
-    file: Option<&OsStr>,
+    file: Option<&Path>,
 ) -> anyhow::Result<HttpClient> {
     http_client_as(COMMAND_USER_AGENT, endpoint, login, file)
 }
@@ -197,10 +197,10 @@ pub(super) fn http_client_as(
     user_agent: &str,
     endpoint: &Endpoint,
     login: Option<BasicAuth>,
-    file: Option<&OsStr>,
+    file: Option<&Path>,
 ) -> anyhow::Result<HttpClient> {
-    let mut config = match file.filter(|file| !file.is_empty()) {
-        Some(file) => HttpClientConfig::load(Path::new(file))?,
+    let mut config = match file.filter(|file| !file.as_os_str().is_empty()) {
+        Some(file) => HttpClientConfig::load(file)?,
         None => HttpClientConfig::default(),
     };
     if let Some(login) = login {

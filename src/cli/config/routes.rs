@@ -10,6 +10,7 @@ use crate::cli::amtool::Amtool;
 use crate::cli::hints;
 use crate::config::AlertmanagerFile;
 use crate::engine::{Options, PlanDefinition, Route, RouteTree};
+use crate::model::PathFlag;
 
 /// Where the routes come from.
 #[derive(Debug, Args)]
@@ -17,7 +18,7 @@ pub(super) struct Source {
     #[command(flatten)]
     pub(super) amtool: Amtool,
     /// Read the routes from this alertmanager.yml instead of a server.
-    #[arg(long = "config.file", value_name = "FILE")]
+    #[arg(long = "config.file", value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     pub(super) file: Option<PathBuf>,
     /// Replace `${NAME}` in configuration values with that environment variable.
     #[arg(long = "config.expand-env")]

@@ -11,7 +11,7 @@ use super::routes::{Source, draw, name};
 use crate::cli::selector::warn_about_mistakes;
 use crate::cli::test;
 use crate::engine::RouteTree;
-use crate::model::{LabelSet, MatchType, MatcherMode, printable};
+use crate::model::{LabelSet, MatchType, MatcherMode, PathFlag, printable};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Test {
@@ -25,7 +25,7 @@ pub(in crate::cli) struct Test {
     expected: String,
     /// Run this test file instead, like `tocsin test`.
     #[arg(long = "test-file", value_name = "FILE",
-        conflicts_with_all = ["labels", "expected", "tree"])]
+        conflicts_with_all = ["labels", "expected", "tree"], value_parser = PathFlag::NonEmpty)]
     tests: Option<PathBuf>,
     /// Also draw the matching routes.
     #[arg(long)]

@@ -31,6 +31,7 @@ use super::amtool::http_client;
 use crate::client::{Client, Endpoint, PushOptions};
 use crate::daemon::{LogLevel, Options, clock, start_logging};
 use crate::journal::Disk;
+use crate::model::PathFlag;
 use crate::net::{ListenAddress, Listener, Request};
 use crate::server::listen::bind;
 use crate::server::{serve_on, until_signalled};
@@ -52,7 +53,7 @@ const fn loopback(port: u16) -> SocketAddr {
 pub(super) struct Demo {
     /// Write the demo's configuration to this directory, print how to start tocsin with it, and
     /// exit.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", value_parser = PathFlag::NonEmpty)]
     write: Option<PathBuf>,
     /// Run only the simulated Prometheus, Alertmanager and receivers. Start tocsin yourself with
     /// the files from --write.

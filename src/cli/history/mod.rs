@@ -24,7 +24,7 @@ use crate::cli::selector::selector;
 use crate::cli::terminal::{self, Screen};
 use crate::cli::time::{Since, format_local, parse_since, parse_time, zone};
 use crate::history;
-use crate::model::{printable, printable_line};
+use crate::model::{PathFlag, printable, printable_line};
 
 /// How often `--follow` polls.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
@@ -82,7 +82,7 @@ enum Command {
 #[derive(Debug, Args)]
 struct Export {
     /// File to create. It must not exist.
-    #[arg(value_name = "FILE")]
+    #[arg(value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     file: PathBuf,
     #[command(flatten)]
     connection: Connection,

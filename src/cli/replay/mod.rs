@@ -25,7 +25,7 @@ use self::simulation::{FiringIndex, Simulation, WARM_UP};
 use super::dry_run::{load, max_notify_delay};
 use super::time::{Since, parse_since};
 use crate::history::{HistoryReader, RecordedPeriod, Rules};
-use crate::model::{EscalateWhen, LabelSet, Timestamp, printable};
+use crate::model::{EscalateWhen, LabelSet, PathFlag, Timestamp, printable};
 
 /// Show how another alertmanager.yml would have changed past notifications.
 ///
@@ -36,17 +36,18 @@ use crate::model::{EscalateWhen, LabelSet, Timestamp, printable};
 #[derive(Debug, Args)]
 pub(super) struct Replay {
     /// A file from `tocsin history export`, to use instead of the history in --storage.path.
-    #[arg(value_name = "FILE", requires = "new")]
+    #[arg(value_name = "FILE", requires = "new", value_parser = PathFlag::NonEmpty)]
     copy: Option<PathBuf>,
     /// tocsin's data directory.
-    #[arg(long = "storage.path", value_name = "DIR", default_value = "data/")]
+    #[arg(long = "storage.path", value_name = "DIR", default_value = "data/",
+        value_parser = PathFlag::NonEmpty)]
     storage_path: PathBuf,
     /// The new alertmanager.yml or tocsin.yml. Repeat it for both. The other one is the baseline's.
-    #[arg(long = "config.file", value_name = "FILE")]
+    #[arg(long = "config.file", value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     new: Vec<PathBuf>,
     /// The baseline alertmanager.yml. Repeat it to add a tocsin.yml. Default: the running config,
     /// at the paths recorded in the history.
-    #[arg(long = "old.file", value_name = "FILE")]
+    #[arg(long = "old.file", value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     old: Vec<PathBuf>,
     /// Replace `${NAME}` in configuration values with that environment variable.
     #[arg(long = "config.expand-env")]

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 
 use crate::cli::amtool::{Amtool, ApiError, ApiV2};
 use crate::config::text_file;
-use crate::model::{PostableSilence, printable};
+use crate::model::{PathFlag, PostableSilence, printable};
 
 /// Leaves room for the JSON of a full silence store.
 const MAX_INPUT_BYTES: u64 = 1 << 30;
@@ -21,7 +21,7 @@ pub(in crate::cli) struct Import {
     #[command(flatten)]
     amtool: Amtool,
     /// JSON array of silences, as printed by `silence query -o json`. Default: standard input.
-    #[arg(value_name = "FILE")]
+    #[arg(value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     file: Option<PathBuf>,
     /// Create new silences instead of updating those with the same ID.
     #[arg(short, long)]

@@ -21,7 +21,7 @@ use self::junit::Suite;
 use self::simulation::{SentNotification, Simulation};
 use super::dry_run::max_notify_delay;
 use crate::engine::{DeliveryView, Plan};
-use crate::model::{LabelSet, Timestamp, format_duration, printable, quote};
+use crate::model::{LabelSet, PathFlag, Timestamp, format_duration, printable, quote};
 
 /// How long a test waits for a time interval to end. Every date occurs within a year.
 const MAX_MUTE_WAIT: Duration = Duration::from_hours(366 * 24);
@@ -32,10 +32,10 @@ const MAX_MUTE_WAIT: Duration = Duration::from_hours(366 * 24);
 #[derive(Debug, Default, Args)]
 pub(super) struct Test {
     /// Test files.
-    #[arg(value_name = "FILE", required = true)]
+    #[arg(value_name = "FILE", required = true, value_parser = PathFlag::NonEmpty)]
     files: Vec<PathBuf>,
     /// The alertmanager.yml to test. Overrides config_file in the test files.
-    #[arg(long = "config.file", value_name = "FILE")]
+    #[arg(long = "config.file", value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     config: Option<PathBuf>,
     /// Replace `${NAME}` in configuration values with that environment variable.
     #[arg(long = "config.expand-env")]
@@ -44,7 +44,7 @@ pub(super) struct Test {
     #[arg(long, value_name = "TEXT", default_value = "")]
     run: String,
     /// Also write the results to this file as JUnit XML.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     junit: Option<PathBuf>,
     /// Report the coverage of routes and inhibition rules, and fail if it is below this percentage.
     #[arg(long, value_name = "PERCENT")]

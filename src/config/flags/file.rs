@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, Command};
 
-use super::{Flags, argument, identity, is_list, key, reason, value_name};
+use super::{Flags, argument, identity, is_list, is_path, is_secret, key, reason, value_name};
 use crate::config::paths::resolve_path;
 use crate::config::yaml::{Decode as _, NodeKind, Value};
 use crate::config::{ConfigError, nearest, text_file};
@@ -115,24 +115,14 @@ fn text(flag: &Arg, value: &Value<'_>, parser: &mut Command) -> Option<String> {
 
     let name = flag.get_long()?;
     let Err(error) = parser.try_get_matches_from_mut([argument(name, text.as_ref())]) else {
-        // The error about a missing file would quote it.
-        if is_path(flag) && text.contains("://") {
-            value.secret_error("must be a path, not a URL");
-            return None;
-        }
         return Some(text);
     };
-    // A URL may have a token or a password. The parsers of those flags do not quote it.
-    if name.contains("url") {
+    if is_secret(flag) {
         value.secret_error(reason(&error));
     } else {
         value.error(reason(&error));
     }
     None
-}
-
-fn is_path(flag: &Arg) -> bool {
-    matches!(value_name(flag), "FILE" | "DIR")
 }
 
 /// Makes a path relative to the file.

@@ -27,6 +27,16 @@ pub(crate) fn value_name(flag: &Arg) -> &str {
     flag.get_value_names().and_then(<[_]>::first).map_or("", |name| name.as_str())
 }
 
+pub(crate) fn is_path(flag: &Arg) -> bool {
+    matches!(value_name(flag), "FILE" | "DIR")
+}
+
+/// Returns true if no error may show the flag's value. A URL may have a token or a password, and
+/// may be given in place of a path.
+pub(crate) fn is_secret(flag: &Arg) -> bool {
+    value_name(flag) == "URL" || is_path(flag)
+}
+
 /// Makes the last value of a repeated flag count, unless the flag is a list.
 pub(crate) fn last_wins(flag: Arg) -> Arg {
     if is_list(&flag) {

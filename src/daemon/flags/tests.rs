@@ -5,7 +5,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::config::ConfigError;
-use crate::config::flags::{is_list, value_name};
+use crate::config::flags::{is_list, is_path};
 use crate::seeds;
 
 /// A directory with a `tocsin.yml`.
@@ -182,9 +182,8 @@ fn the_file_and_the_command_line_give_the_same_options() {
     for flag in known.get_arguments() {
         let name = flag.get_long().unwrap();
         // A relative path, and YAML's other words for a boolean, differ by design.
-        let is_path = matches!(value_name(flag), "FILE" | "DIR");
         let values =
-            VALUES.into_iter().filter(|it| !is_path || it.is_empty() || it.starts_with('/'));
+            VALUES.into_iter().filter(|it| !is_path(flag) || it.is_empty() || it.starts_with('/'));
         let (valid, invalid): (Vec<_>, Vec<_>) = values.partition(|value| is_valid(name, value));
         assert!(!valid.is_empty(), "add a valid value for --{name}");
         flags.push((name, is_list(flag), valid, invalid));
