@@ -188,19 +188,17 @@ pub(super) fn unloaded_file(options: &Options) -> Option<Finding> {
 }
 
 fn unloaded(path: &Path, options: &Options) -> Option<Finding> {
-    key::position(path, &text_file::read(path).ok()?)?;
     let wanted = identity(path);
-    let is_loaded = options.config_files.iter().any(|file| identity(file) == wanted);
+    if options.config_files.iter().any(|file| identity(file) == wanted) {
+        return None;
+    }
+    key::position(path, &text_file::read(path).ok()?)?;
 
     let path = path.display();
-    (!is_loaded).then(|| {
-        Finding::warning(
-            format!("{path} has flags, but tocsin does not load it"),
-            &format!(
-                "Add --config.file={path} to ARGS in /etc/default/tocsin, and restart tocsin."
-            ),
-        )
-    })
+    Some(Finding::warning(
+        format!("{path} has flags, but tocsin does not load it"),
+        &format!("Add --config.file={path} to ARGS in /etc/default/tocsin, and restart tocsin."),
+    ))
 }
 
 #[cfg(test)]
