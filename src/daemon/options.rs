@@ -13,8 +13,8 @@ use url::Url;
 use super::clock;
 use super::features::Features;
 use super::flag_parsers::{
-    HeartbeatUrl, ServerUrl, negative_is_zero, parse_alert_name, parse_exception, parse_grace,
-    parse_method, parse_mode, parse_one_selector, parse_poll_interval, parse_trigger,
+    ExternalUrl, HeartbeatUrl, ServerUrl, negative_is_zero, parse_alert_name, parse_exception,
+    parse_grace, parse_method, parse_mode, parse_one_selector, parse_poll_interval, parse_trigger,
 };
 use super::flags::ConnectFlags;
 use super::host::{memory, open_files};
@@ -183,7 +183,8 @@ pub struct Options {
 
     /// URL at which users reach tocsin, for links in notifications. Default: the host name and the
     /// listening port.
-    #[arg(long = "web.external-url", help_heading = WEB, value_name = "URL")]
+    #[arg(long = "web.external-url", help_heading = WEB, value_name = "URL",
+        value_parser = ExternalUrl)]
     pub external_url: Option<String>,
 
     /// Regex for the other origins that may call the API from a browser, such as

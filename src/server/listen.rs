@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use crate::daemon::{Options, SIDECAR_ADDRESS};
-use crate::model::complete_url;
 use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, systemd_listeners};
 
 /// Binds the sockets without accepting connections yet.
@@ -81,14 +80,7 @@ pub(super) fn own_names(external_url: &str) -> Vec<String> {
 /// The base of links in notifications, without a trailing slash: `--web.external-url`, or else the
 /// host name and the listening port.
 pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String {
-    if let Some(external) = &options.external_url {
-        let url = complete_url(external).unwrap_or_else(|err| {
-            tracing::warn!(
-                %err,
-                "--web.external-url is invalid, so the links in notifications do not work"
-            );
-            external.clone()
-        });
+    if let Some(url) = &options.external_url {
         return url.trim_end_matches('/').to_owned();
     }
     let host = host_name();
@@ -104,9 +96,7 @@ pub(super) fn route_prefix(options: &Options) -> String {
     let prefix = match (&options.route_prefix, &options.external_url) {
         (Some(prefix), _) => prefix.clone(),
         (None, Some(external)) => {
-            // An invalid URL has no prefix, and `external_url` warns about it.
-            let url = complete_url(external).ok().and_then(|url| parse_ignoring_host(&url));
-            url.map(|url| url.path().to_owned()).unwrap_or_default()
+            parse_ignoring_host(external).map(|url| url.path().to_owned()).unwrap_or_default()
         }
         (None, None) => String::new(),
     };
