@@ -24,6 +24,8 @@ pub(super) fn find(
     // A pipe can be read only once.
     for path in command_line.config_files().into_iter().filter(|path| path.is_file()) {
         let Ok(text) = text_file::read(&path) else { continue };
+        key::reject_unindented(&path, &text, |name| flag_named(definition, name).is_some())?;
+
         let Some(position) = key::position(&path, &text) else { continue };
         match &found {
             None => found = Some((path.clone(), read(definition, &path, &text, command_line)?)),
@@ -36,6 +38,10 @@ pub(super) fn find(
         }
     }
     Ok(found)
+}
+
+fn flag_named<'a>(definition: &'a Command, name: &str) -> Option<&'a Arg> {
+    definition.get_arguments().find(|flag| flag.get_long() == Some(name))
 }
 
 fn read(
@@ -67,8 +73,7 @@ fn decode(definition: &Command, section: &Value<'_>, directory: &Path) -> Flags 
 
     let mut parser = definition.clone();
     for (name, value) in entries {
-        let Some(flag) = definition.get_arguments().find(|flag| flag.get_long() == Some(name))
-        else {
+        let Some(flag) = flag_named(definition, name) else {
             let names = definition.get_arguments().filter_map(Arg::get_long);
             let help = match nearest(name.trim_start_matches('-'), names) {
                 Some(near) => format!("did you mean {near}?"),

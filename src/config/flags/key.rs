@@ -29,6 +29,25 @@ pub(crate) fn position(path: &Path, text: &str) -> Option<Position> {
     peek(path, text, |value| value.position())
 }
 
+/// Rejects each top-level key that is the name of a flag. Without this error, a startup would disable
+/// the file's other keys and run without the flag.
+pub(super) fn reject_unindented(
+    path: &Path,
+    text: &str,
+    is_flag: impl Fn(&str) -> bool,
+) -> Result<(), ConfigError> {
+    let mut has_flag = false;
+    let result = read_with_remarks(path, text.into(), None, |root| {
+        for (_, value) in root.entries().iter().filter(|(name, _)| is_flag(name)) {
+            value.key_error_with_help("this is a flag", "indent it under `flags` in tocsin.yml");
+            has_flag = true;
+        }
+        Some(())
+    });
+    // The loader reports the errors of any other file.
+    if has_flag { result.map(drop) } else { Ok(()) }
+}
+
 /// Decodes the value of `flags`, and no other key. An error in another key must not stop a startup.
 pub(crate) fn read<T: Default>(
     path: &Path,

@@ -92,6 +92,19 @@ fn a_mistake_has_its_position_and_a_fix() {
 }
 
 #[test]
+fn an_unindented_flag_is_an_error_that_says_to_indent_it() {
+    for first_line in ["flags:", "flags: {log.level: info}", "expected_alerts:", "# flags:"] {
+        let site = Site::new(&format!("{first_line}\nheartbeat.url: http://a/hunter2\n"));
+        let (line, rendered) = site.error();
+        assert_eq!(
+            line,
+            "tocsin.yml:2:1: heartbeat.url: this is a flag (indent it under `flags` in tocsin.yml)"
+        );
+        assert!(!rendered.contains("hunter2"), "{rendered}");
+    }
+}
+
+#[test]
 fn no_error_shows_a_secret() {
     for line in [
         "heartbeat.url: ftp://a/hunter2",
