@@ -9,6 +9,7 @@ mod discovery;
 mod duration;
 mod error;
 mod expand;
+mod files;
 pub mod flags;
 pub(crate) mod glob;
 mod hash;
@@ -16,6 +17,7 @@ mod http;
 pub(crate) mod intake_rules;
 mod kind;
 pub(crate) mod label_name;
+mod load;
 mod pager_list;
 mod paths;
 mod position;
@@ -41,12 +43,13 @@ pub use alerting::AlertmanagerConfig;
 pub use alertmanager::AlertmanagerFile;
 pub(crate) use alertmanager::Purpose;
 pub use cluster_tls::ClusterTls;
-pub use coordinator::{Config, Coordinator, ReloadStatus, StandIn, SubscriberError};
+pub use coordinator::{Coordinator, ReloadStatus, SubscriberError};
 pub use discovery::{
     AttachMetadata, ConsulSdConfig, DnsRecordType, DnsSdConfig, FileSdConfig, HttpSdConfig,
     KubernetesAccess, KubernetesRole, KubernetesSdConfig, SdConfig, StaticConfig,
 };
 pub use error::ConfigError;
+pub use files::Config;
 pub use hash::ConfigHash;
 #[cfg(test)]
 pub use http::AwsKeys;
@@ -56,6 +59,7 @@ pub use http::{
     SignatureAlgorithm, Source, TlsConfig, TlsVersion,
 };
 pub use kind::{FileKind, LoneFile};
+pub use load::StandIn;
 pub use pager_list::PagerList;
 pub use position::Position;
 pub use prometheus::PrometheusConfig;
