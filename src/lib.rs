@@ -63,6 +63,8 @@ cfg_select! {
         #[doc(hidden)]
         pub mod engine;
         #[doc(hidden)]
+        pub mod flags;
+        #[doc(hidden)]
         pub mod gossip;
         #[doc(hidden)]
         pub mod history;
@@ -83,6 +85,7 @@ cfg_select! {
         mod daemon;
         mod discovery;
         mod engine;
+        mod flags;
         mod gossip;
         mod history;
         mod journal;

@@ -13,7 +13,8 @@ use xxhash_rust::xxh64::Xxh64;
 
 use super::http::etag::with_etag;
 use super::http::response::{self, Response};
-use crate::daemon::{UiMode, read_ui_folder};
+use crate::daemon::read_ui_folder;
+use crate::flags::UiMode;
 
 /// Security headers for the HTML page: no inline scripts, no external resources and no framing.
 const PAGE_HEADERS: [(&str, &str); 3] = [

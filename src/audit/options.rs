@@ -6,9 +6,9 @@ use clap::Args;
 use url::Url;
 
 use crate::config::PagerList;
-use crate::daemon::Options;
-use crate::daemon::flag_parsers::{ServerUrl, parse_alert_name, parse_one_selector};
 use crate::engine::PagingFlags;
+use crate::flags::Options;
+use crate::flags::parsers::{ServerUrl, parse_alert_name, parse_one_selector};
 use crate::model::{Matchers, PathFlag};
 
 #[derive(Debug, Args)]
@@ -42,12 +42,10 @@ pub(crate) struct AuditOptions {
 
 impl AuditOptions {
     pub(super) fn paging_flags(&self, pagers: Option<&PagerList>) -> PagingFlags {
-        let server = Options {
-            pagers: pagers.cloned(),
-            must_page: self.must_page.clone(),
-            dead_mans_switches: self.dead_mans_switches.clone(),
-            ..Options::default()
-        };
+        let mut server = Options::default();
+        server.backup.pagers = pagers.cloned();
+        server.backup.must_page = self.must_page.clone();
+        server.alerts.dead_mans_switches = self.dead_mans_switches.clone();
         server.paging_flags()
     }
 }

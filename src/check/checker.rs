@@ -17,7 +17,7 @@ use super::senders::SeenSenders;
 use super::verdict::{Finding, LastPage, Link, LinkId, Pager, Sender, Verdict, integration_name};
 use super::watched::Watched;
 use super::{failing, flags, lapse, path, setup};
-use crate::daemon::Options;
+use crate::flags::Options;
 
 /// `check.json` in the data directory: what outlives a restart. This is a stored format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,7 +62,7 @@ impl Checker {
         let misses = self.evidence.missed.update(facts, &self.evidence.pagers);
         // Confirmation needs the tally.
         let coverage = self.coverage(facts);
-        let flag = self.options.pagers.as_ref();
+        let flag = self.options.backup.pagers.as_ref();
         let watched = Watched::new(&facts.paging, flag).beside_local(flag, facts.local_routes());
         let pagers = self.evidence.pagers.view(facts);
         let observed = &facts.observed;
@@ -112,7 +112,7 @@ impl Checker {
     /// Returns true if tocsin forwards, and neither a file nor a flag asks for protection.
     fn is_forwarder(&self, facts: &Facts) -> bool {
         let options = &self.options;
-        let has_heartbeat = options.heartbeat_url.is_some() || options.heartbeat_url_file.is_some();
+        let has_heartbeat = options.heartbeat.url.is_some() || options.heartbeat.url_file.is_some();
         let expects_protection = facts.backup().is_some()
             || flags::expect_protection(options)
             || (has_heartbeat && Condition::of(options, &facts.prepared) == Condition::Protected);
@@ -135,7 +135,7 @@ impl Checker {
     fn coverage(&mut self, facts: &Facts) -> Vec<Finding> {
         let old = self.coverage.take();
         let Some(backup) = facts.backup() else { return Vec::new() };
-        let coverage = RuleCoverage::update(old, facts, backup, self.options.alerts_relabel);
+        let coverage = RuleCoverage::update(old, facts, backup, self.options.alerts.relabel);
         self.coverage.insert(coverage).findings(facts)
     }
 

@@ -10,9 +10,9 @@ use super::fate::is_timed;
 use super::routes::{always_shares_alerts, describe};
 use super::verdict::{Finding, list};
 use crate::confirm::{NoLog, normal_deadline};
-use crate::daemon::Options;
 use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::engine::{Paging, Plan};
+use crate::flags::Options;
 use crate::model::{
     self, ConfirmationState, ConfirmationSubject, LabelSet, Timestamp, format_duration,
 };
@@ -57,7 +57,7 @@ impl Confirmation {
         let Some(summary) = &facts.confirmation else {
             let message =
                 "off, so tocsin does not notice an alert that Alertmanager fails to deliver";
-            let is_turned_off = options.prometheus_url.is_some();
+            let is_turned_off = options.config.prometheus_url.is_some();
             let fix = if is_turned_off {
                 "Remove --delivery.confirm=false."
             } else {
@@ -77,7 +77,7 @@ impl Confirmation {
         gaps.extend(unknown_alerts(summary, &facts.paging));
         findings.extend(self.after_grace(
             gaps,
-            options.confirm_interval * 2 + READ_GRACE,
+            options.backup.confirm_interval * 2 + READ_GRACE,
             facts.now,
         ));
 
@@ -86,8 +86,8 @@ impl Confirmation {
             findings.push(Finding::warning(message, "See `tocsin history --failed`."));
         }
         findings.extend(failing::of_counters(&summary.health, facts));
-        findings.extend(routes.slow(options.fallback_after));
-        let window = scaled(CRASH_LOOP_WINDOW, options.prometheus_interval);
+        findings.extend(routes.slow(options.backup.fallback_after));
+        let window = scaled(CRASH_LOOP_WINDOW, options.config.prometheus_interval);
         findings.extend(self.restarting(summary, window, facts.now));
         if up == 0 {
             findings.push(Finding::unknown("needs a working Alertmanager", ""));

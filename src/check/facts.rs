@@ -12,12 +12,13 @@ use super::senders::{SeenSenders, Senders, jobs};
 use super::settings::SettingsHasher;
 use super::verdict::Finding;
 use super::{reloads, rule_engine, setup, storage};
+use crate::daemon::Handle;
 use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::daemon::backup::prometheus::{Observation, silent_labels};
 use crate::daemon::reload::delivery::PreparedDelivery;
-use crate::daemon::{Handle, Options};
 use crate::engine::Audience;
 use crate::engine::{IntegrationCounts, Paging, Plan, UntoldMiss};
+use crate::flags::Options;
 use crate::model::{Alert, FiringFacts, IntegrationId, LabelSet, Silence, Timestamp};
 use crate::remote::prometheus::Rule;
 
@@ -163,7 +164,8 @@ impl Facts {
         let up = queues.iter().filter(|queue| !queue.failing);
         let up = up.map(|queue| queue.alertmanager.clone()).collect();
         let active = daemon.engine.active().borrow().clone();
-        let forwarding = Forwarding { active, queues, stuck_before: now - options.fallback_after };
+        let forwarding =
+            Forwarding { active, queues, stuck_before: now - options.backup.fallback_after };
         let senders = Senders::new(daemon, &prepared, seen);
         let traffic = Traffic::collect(daemon, &forwarding, &senders).await?;
         let prometheus = daemon.prometheus.as_ref().map(|handle| handle.observed.borrow().clone());
@@ -214,7 +216,7 @@ impl Facts {
 
     /// Adds what has to be read from a disk. This blocks.
     pub(super) fn read_files(&mut self, daemon: &Handle, tenants: &Tenants, options: &Options) {
-        self.observed.storage = storage::findings(daemon, &options.storage_path);
+        self.observed.storage = storage::findings(daemon, &options.storage.path);
         match tenants.finding(&self.prepared.config, self.now) {
             Some(warning) if warning.status.passes() => self.observed.pushes.push(warning),
             // Only this link fails `--forwarding` too, and stops a forwarder's heartbeat.

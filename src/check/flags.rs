@@ -4,7 +4,7 @@
 //! starts, because a tocsin that does not start protects no page.
 
 use super::verdict::Finding;
-use crate::daemon::Options;
+use crate::flags::Options;
 use crate::model::{MatcherMistake, Matchers, SilenceMatcher};
 
 const QUOTES: [char; 2] = ['\'', '"'];
@@ -12,12 +12,12 @@ const QUOTES: [char; 2] = ['\'', '"'];
 /// Returns true if a flag shows that the user wants a backup. `--prometheus.url` and
 /// `--delivery.pagers` do not, because a forwarder uses them too.
 pub(super) fn expect_protection(options: &Options) -> bool {
-    !options.must_page.is_empty()
+    !options.backup.must_page.is_empty()
 }
 
 /// Without named pagers, any integration counts as one, so an alert that goes to chat would pass.
 pub(super) fn must_page_without_pagers(options: &Options) -> Option<Finding> {
-    (!options.must_page.is_empty() && options.pagers.is_none()).then(|| {
+    (!options.backup.must_page.is_empty() && options.backup.pagers.is_none()).then(|| {
         Finding::failed(
             "--delivery.must-page needs --delivery.pagers",
             "Name the integrations that wake a person, and restart tocsin.",
@@ -29,9 +29,9 @@ pub(super) fn must_page_without_pagers(options: &Options) -> Option<Finding> {
 pub(super) fn mistakes(options: &Options) -> Vec<String> {
     let mut found = Vec::new();
     for (flag, selectors) in [
-        ("--delivery.must-page", &options.must_page),
-        ("--delivery.fallback-on", &options.fallback_on),
-        ("--alerts.timeout-grace-except", &options.timeout_grace_except),
+        ("--delivery.must-page", &options.backup.must_page),
+        ("--delivery.fallback-on", &options.backup.fallback_on),
+        ("--alerts.timeout-grace-except", &options.alerts.timeout_grace_except),
     ] {
         let mistakes = selectors.iter().filter_map(selector_mistake);
         found.extend(mistakes.map(|mistake| format!("{flag}: {mistake}")));

@@ -5,9 +5,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::verdict::Verdict;
+use crate::daemon::Handle;
 use crate::daemon::backup::prometheus::{Raised, own_labels};
-use crate::daemon::{Handle, Options};
 use crate::engine::PROTECTION_LOST;
+use crate::flags::Options;
 use crate::model::LabelSet;
 use crate::remote::timers::scaled;
 
@@ -61,8 +62,8 @@ impl Loss {
         verdict: &Verdict,
         elapsed: Duration,
     ) {
-        let is_due = self.count(verdict, elapsed, options.prometheus_interval);
-        if verdict.links_pass() || options.pagers.is_none() {
+        let is_due = self.count(verdict, elapsed, options.config.prometheus_interval);
+        if verdict.links_pass() || options.backup.pagers.is_none() {
             if let Some(raised) = self.raised.take() {
                 raised.resolve(&daemon.engine).await;
             }
@@ -78,7 +79,7 @@ impl Loss {
             return;
         }
 
-        self.resend_in = scaled(RESEND_PERIOD, options.prometheus_interval);
+        self.resend_in = scaled(RESEND_PERIOD, options.config.prometheus_interval);
         let raised = self
             .raised
             .get_or_insert_with(|| Raised::new(&own_labels(daemon, PROTECTION_LOST, "warning")));

@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 use super::common;
 use super::facts::backup_of;
 use super::verdict::{Finding, Subject, ago};
+use crate::daemon::Handle;
 use crate::daemon::backup::prometheus::{List, Observation, error_of_all};
 use crate::daemon::watchdogs::{MAX_LABEL_BYTES, MAX_WATCHDOGS, StoppedEngine, expire_command};
-use crate::daemon::{Handle, Options};
+use crate::flags::Options;
 use crate::model::Timestamp;
 use crate::net::host_name;
 use crate::remote::prometheus::{OwnTarget, PUSH_PERIOD};
@@ -126,8 +127,8 @@ fn missing_pushes(
         return Some(common::not_arriving(observed.lacking.clone(), "tocsin"));
     }
     let idle = now.since(observed.last_push_at.unwrap_or(daemon.started));
-    let is_idle =
-        idle > scaled(PUSH_PERIOD, options.prometheus_interval) && !observed.may_resend_after(now);
+    let is_idle = idle > scaled(PUSH_PERIOD, options.config.prometheus_interval)
+        && !observed.may_resend_after(now);
     let message = "it has pushed nothing lately, so nothing shows that it still sends to tocsin";
     (is_idle && observed.list == List::Unsupported).then(|| Finding::warning(message, WATCHDOG))
 }

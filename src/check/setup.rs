@@ -10,8 +10,9 @@ use super::verdict::{Finding, Subject, count};
 use super::{common, flags, reloads};
 use crate::config::flags::{identity, key};
 use crate::config::{ClientAuth, Config, FileRole, PrometheusConfig, WebConfig, glob, text_file};
+use crate::daemon::Handle;
 use crate::daemon::reload::delivery::PreparedDelivery;
-use crate::daemon::{Handle, Options};
+use crate::flags::Options;
 use crate::forward::QueueView;
 
 /// The file that the installer and the packages lay down.
@@ -39,7 +40,7 @@ pub(super) fn configuration(daemon: &Handle, options: &Options) -> Vec<Finding> 
         findings.push(finding(mistake, "Correct the flag, and restart tocsin."));
     }
     findings.extend(flags::must_page_without_pagers(options));
-    if !options.fallback_on.is_empty() && backup_of(&daemon.prepared.borrow()).is_none() {
+    if !options.backup.fallback_on.is_empty() && backup_of(&daemon.prepared.borrow()).is_none() {
         let fix = "Pass a fallback.yml with a backup in --config.file, or remove the flag.";
         findings.push(Finding::warning("--delivery.fallback-on has no backup to page", fix));
     }
@@ -61,7 +62,8 @@ pub(super) fn open_listener(
 
     // With an invalid file, the server keeps its last settings.
     let web = options
-        .web_config_file
+        .web
+        .config_file
         .as_deref()
         .map(WebConfig::load)
         .transpose()
@@ -189,7 +191,7 @@ pub(super) fn unloaded_file(options: &Options) -> Option<Finding> {
 
 fn unloaded(path: &Path, options: &Options) -> Option<Finding> {
     let wanted = identity(path);
-    if options.config_files.iter().any(|file| identity(file) == wanted) {
+    if options.config.files.iter().any(|file| identity(file) == wanted) {
         return None;
     }
     key::position(path, &text_file::read(path).ok()?)?;
@@ -209,8 +211,8 @@ mod tests {
     fn an_installed_file_gets_a_warning_only_for_flags_that_are_not_loaded() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("tocsin.yml");
-        let config_files = vec![directory.path().join("./tocsin.yml")];
-        let (without, with) = (Options::default(), Options { config_files, ..Options::default() });
+        let (without, mut with) = (Options::default(), Options::default());
+        with.config.files = vec![directory.path().join("./tocsin.yml")];
         assert!(unloaded(&path, &without).is_none());
 
         std::fs::write(&path, "receiver_tests: [{receiver: backup, every: 1w}]").unwrap();
@@ -226,8 +228,8 @@ mod tests {
         let login = "basic_auth: {username: a, password: b}";
         let users = format!("basic_auth_users: {{a: '{}'}}", bcrypt::hash("b", 4).unwrap());
         let web = tempfile::NamedTempFile::new().unwrap();
-        let options =
-            Options { web_config_file: Some(web.path().to_owned()), ..Options::default() };
+        let mut options = Options::default();
+        options.web.config_file = Some(web.path().to_owned());
         for (entry, address, settings, is_open) in [
             (login, "[::]:9095", "{}", true),
             (login, "[::]:9095", users.as_str(), false),

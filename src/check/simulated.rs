@@ -6,9 +6,9 @@ use super::checker::{CheckMemory, Checker};
 use super::facts::Facts;
 use super::verdict::LinkId;
 use crate::confirm::{Confirmer, Decision};
-use crate::daemon::Options;
 use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::engine::Engine;
+use crate::flags::Options;
 use crate::model::Timestamp;
 
 pub(crate) struct SimulatedCheck(Checker);

@@ -22,7 +22,8 @@ use super::pushes::tenants::Tenants;
 use super::verdict::{Finding, Link, LinkId, Risk, Verdict};
 use super::{flags, setup};
 use crate::daemon::storage::json_file::JsonFile;
-use crate::daemon::{Handle, Options, clock};
+use crate::daemon::{Handle, clock};
+use crate::flags::Options;
 use crate::metrics::Instruments;
 
 /// The limits of the pause between verdicts. It follows the shortest interval of their inputs.
@@ -120,9 +121,9 @@ impl CheckTask {
             rule_table: TableCache::default(),
             rejected: RejectedPushes::default(),
             logins: Logins::default(),
-            tenants: Tenants::new(options.tenant_renames.clone()),
+            tenants: Tenants::new(options.alerts.tenant_renames.clone()),
             drill: Arc::new(Semaphore::new(1)),
-            poll_interval: options.prometheus_interval,
+            poll_interval: options.config.prometheus_interval,
         };
 
         let heartbeat = Heartbeat::new(options)?;
@@ -147,7 +148,7 @@ impl CheckTask {
 
     /// Returns once the evidence is stored after `stopping`.
     async fn run(self, daemon: Arc<Handle>, stopping: CancellationToken) {
-        let path = self.options.storage_path.join("check.json");
+        let path = self.options.storage.path.join("check.json");
         let file = JsonFile::new(path, "check", "the evidence for `tocsin check`");
         let evidence: CheckMemory = file.load("a drill is needed again").await.unwrap_or_default();
         let check = self.handle();
@@ -170,7 +171,8 @@ impl CheckTask {
     /// Returns when the engine has stopped.
     async fn keep_checking(mut self, daemon: &Arc<Handle>, stored: &watch::Sender<CheckMemory>) {
         let mut checker = Checker::new(self.options.clone(), stored.borrow().clone());
-        let interval = self.options.prometheus_interval.min(self.options.confirm_interval);
+        let interval =
+            self.options.config.prometheus_interval.min(self.options.backup.confirm_interval);
         let interval = interval.clamp(MIN_INTERVAL, MAX_INTERVAL);
         let mut waiting = Vec::new();
         let mut previous: Option<Arc<Verdict>> = None;
@@ -198,7 +200,7 @@ impl CheckTask {
             checked_at = Instant::now();
             checker.evidence.loss.update(daemon, &self.options, &verdict, elapsed).await;
             let is_chore =
-                checker.evidence.loss.is_chore(&verdict, self.options.prometheus_interval);
+                checker.evidence.loss.is_chore(&verdict, self.options.config.prometheus_interval);
             self.handle.untested.set(is_chore.into());
 
             if *stored.borrow() != checker.evidence {
@@ -281,8 +283,8 @@ impl RunningCheck {
 
 /// With these flags, the shipped rule expects a 1 from `tocsin_protected`, also on a forwarder.
 fn is_expected_to_pass(options: &Options) -> bool {
-    options.prometheus_url.is_some()
-        || options.pagers.is_some()
+    options.config.prometheus_url.is_some()
+        || options.backup.pagers.is_some()
         || flags::expect_protection(options)
 }
 

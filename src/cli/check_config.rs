@@ -13,7 +13,8 @@ use crate::config::flags::Flags;
 use crate::config::{
     AlertmanagerFile, ConfigError, FileKind, LoneFile, PrometheusConfig, TocsinFile, WarningCode,
 };
-use crate::daemon::{self, CheckedConfig, ESCALATION_IN_BACKUP, Options};
+use crate::daemon::{self, CheckedConfig, ESCALATION_IN_BACKUP};
+use crate::flags::Options;
 use crate::model::PathFlag;
 
 /// These flags only say how to read a file, so they do not make several files one configuration.
@@ -95,7 +96,7 @@ impl CheckConfig {
             let given = command_line.config_files();
             match Options::from_command_line(command_line) {
                 Ok(options) => {
-                    let all = options.config_files.iter().chain(&options.local_routes);
+                    let all = options.config.files.iter().chain(&options.config.local_routes);
                     show(&Vec::from_iter(all.cloned()), self.check(options));
                 }
                 Err(error) => show(&given, Report::failed(&error)),
@@ -130,11 +131,9 @@ impl CheckConfig {
         let mut text = "  SUCCESS\nFound:\n".to_owned();
         text.extend(config.prometheus.as_deref().map(prometheus_summary));
         text.extend(config.roots().map(alertmanager_summary));
-        text.extend(
-            config.tocsin.as_deref().map(|file| {
-                tocsin_summary(file, config.forwards() && options.local_routes.is_none())
-            }),
-        );
+        text.extend(config.tocsin.as_deref().map(|file| {
+            tocsin_summary(file, config.forwards() && options.config.local_routes.is_none())
+        }));
         text.extend(warnings.iter().map(|warning| format!(" - warning: {warning}\n")));
         if config.alertmanager.as_ref().is_some_and(|file| !file.templates.is_empty()) {
             text.push_str("  SUCCESS\n");
@@ -210,7 +209,8 @@ mod tests {
             ignored: Vec::new(),
             _server: Options::default(),
         };
-        let options = Options { config_files: vec![file], ..Options::default() };
+        let mut options = Options::default();
+        options.config.files = vec![file];
         let Report { text, is_valid, .. } = command.check(options);
         (text.replace(&format!("{}/", directory.path().display()), ""), is_valid)
     }

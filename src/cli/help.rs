@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::Command;
 
 use super::terminal::Screen;
-use crate::daemon::Options;
+use crate::flags::Options;
 
 const INTRODUCTION: &str = "\
 tocsin forwards alerts durably, and pages a backup when Alertmanager does not.
@@ -90,7 +90,7 @@ pub(super) fn examples(lines: &[&str]) -> String {
 /// Returns true if the server would fail for lack of the file that it reads by default.
 pub(super) fn lacks_default_file(options: &Options) -> bool {
     let default = Path::new("prometheus.yml");
-    options.config_files == [default] && matches!(default.try_exists(), Ok(false))
+    options.config.files == [default] && matches!(default.try_exists(), Ok(false))
 }
 
 /// Returns the program's help if the arguments, which start with its name, ask for that.

@@ -55,7 +55,7 @@ use clap::{Arg, ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Su
 
 use self::alert_on_failure::AlertOnFailure;
 use crate::config::flags::Flags;
-use crate::daemon::{self, Options};
+use crate::flags::{self, Options};
 use crate::model::printable;
 use crate::server;
 
@@ -279,14 +279,14 @@ fn parse(arguments: Vec<OsString>) -> Result<CommandLine, clap::Error> {
 
     // The server and `check-config` parse their flags again, together with those of a `tocsin.yml`.
     let with_flags = matches.subcommand_matches("check-config").unwrap_or(&matches);
-    let given = Flags::given(&daemon::flags::definition(), with_flags);
+    let given = Flags::given(&flags::definition(), with_flags);
     let mut command_line = CommandLine::from_arg_matches_mut(&mut matches)
         .map_err(|error| error.format(&mut command))?;
     let options = &mut command_line.options;
     let is_server = command_line.command.is_none();
     // The default file depends on the program's name.
     options.sources.command_line = if is_server && given.config_files().is_empty() {
-        given.with_config_files(&options.config_files)
+        given.with_config_files(&options.config.files)
     } else {
         given
     };
@@ -357,7 +357,7 @@ fn expand_negations(
     arguments.into_iter().map(|argument| {
         match argument.to_str().and_then(|text| text.strip_prefix("--no-")) {
             Some(switch)
-                if daemon::BOOLEAN_FLAGS.contains(&switch)
+                if flags::BOOLEAN_FLAGS.contains(&switch)
                     || amtool::BOOLEAN_FLAGS.contains(&switch) =>
             {
                 format!("--{switch}=false").into()
@@ -416,7 +416,7 @@ mod tests {
     #[test]
     fn every_flag_is_consistent() {
         CommandLine::command().debug_assert();
-        for switch in daemon::BOOLEAN_FLAGS {
+        for switch in flags::BOOLEAN_FLAGS {
             assert!(
                 CommandLine::command()
                     .get_arguments()
@@ -476,7 +476,7 @@ mod tests {
 
     #[test]
     fn switches_are_negated_as_kingpin_does() {
-        let drains = |arguments: &[&str]| parse(arguments).unwrap().options.drain;
+        let drains = |arguments: &[&str]| parse(arguments).unwrap().options.forwarding.drain;
         assert!(drains(&[]));
         assert!(!drains(&["--no-alertmanager.drain-notification-queue-on-shutdown"]));
         assert!(!drains(&["--alertmanager.drain-notification-queue-on-shutdown=false"]));
@@ -486,8 +486,8 @@ mod tests {
     #[test]
     fn lists_add_up_and_the_last_single_value_wins() {
         let lists = parse(&["--web.listen-address=:1", "--web.listen-address", "unix:/tmp/s"]);
-        assert_eq!(lists.unwrap().options.listen_addresses.len(), 2);
-        assert_eq!(parse(&["--alerts.max=1", "--alerts.max=2"]).unwrap().options.alerts_max, 2);
+        assert_eq!(lists.unwrap().options.web.listen_addresses.len(), 2);
+        assert_eq!(parse(&["--alerts.max=1", "--alerts.max=2"]).unwrap().options.alerts.max, 2);
         assert!(parse(&["--log.level=loud"]).is_err());
         assert!(parse(&["--no-such"]).is_err());
     }

@@ -15,7 +15,8 @@ use super::amtool::pairs;
 use crate::config::Config;
 use crate::config::alertmanager::ReceiverConfig;
 use crate::daemon::clock::now;
-use crate::daemon::{load_templates, matcher_mode};
+use crate::daemon::load_templates;
+use crate::flags::matcher_mode;
 use crate::model::{LabelSet, MatcherMode, PathFlag, complete_url, printable};
 use crate::notify::{
     Delivered, Failure, Integration, Metrics, NotifyContext, Sample, SeriesLabels, WarningKind,

@@ -18,12 +18,13 @@ use tokio_util::task::AbortOnDropHandle;
 
 use self::name::OldestName;
 use super::actor::mailbox::EngineHandle;
+use super::clock;
 use super::reload::delivery::DeliverySwitch;
 use super::storage::json_file::{DISK_TIMEOUT, JsonFile};
 use super::storage::state_files::SharedState;
-use super::{DeliveryMode, Options, clock};
 use crate::config::ClusterTls;
 use crate::engine::{self, DeliveryInput, Input};
+use crate::flags::{DeliveryMode, Options};
 use crate::gossip::{
     Channel, ClusterCollector, ClusterView, Entry, Metrics, Peer, PeerContext, PeerOptions,
     StateKey, Status,
@@ -105,7 +106,7 @@ impl ClusterPeer {
             return Ok(None);
         }
 
-        let contact = contact_file(&options.storage_path);
+        let contact = contact_file(&options.storage.path);
         let mut peer_options = peer_options(options, comes_last, read_contact(&contact).await)?;
         peer_options.metrics = Some(Metrics::new(registry)?);
         let peer = Peer::start(peer_options).await?;
@@ -133,7 +134,7 @@ impl ClusterPeer {
         let broadcaster = Broadcaster {
             name,
             rejoin: Arc::default(),
-            is_shadow: options.local == DeliveryMode::Shadow,
+            is_shadow: options.config.local == DeliveryMode::Shadow,
             silences: peer.add_state(StateKey::Silences),
             log: peer.add_state(StateKey::Log),
         };
@@ -202,9 +203,9 @@ impl ClusterPeer {
         let announce = move |key: &LogKey, entry: LogEntry| {
             broadcast(&log, statepb::encode_log_entry(key, &entry))
         };
-        let storage = options.storage_path.clone();
+        let storage = options.storage.path.clone();
         let agree = || self.oldest_name.clone().agree(Arc::clone(delivery), storage, announce);
-        options.fallback_name.is_none().then(agree)
+        options.backup.fallback_name.is_none().then(agree)
     }
 
     async fn forward_updates(
@@ -273,7 +274,7 @@ pub(super) fn peer_options(
         clock: Arc::new(clock::now),
         seed: fastrand::u64(..),
         tls: options.cluster.tls_config.as_deref().map(tls).transpose()?,
-        retention: options.retention,
+        retention: options.storage.retention,
         last_contact,
         sorts_last: comes_last,
     };

@@ -39,9 +39,10 @@ use super::storage::unreadable::UnreadableFiles;
 use super::telemetry::delivery_metrics::DeliveryMetrics;
 use super::telemetry::discovery_log;
 use super::watchdogs::{self, Watchdog, Watchdogs};
-use super::{DeliveryMode, Options, clock, expected_alerts};
+use super::{clock, expected_alerts};
 use crate::discovery::{ManagerTask, TargetSets};
 use crate::engine::{Cluster, DeliveryInput, Engine, Input, WorkBudget};
+use crate::flags::{DeliveryMode, Options};
 use crate::forward::BoxFuture;
 use crate::history::{self, History};
 use crate::journal::{Durability, Files, Journal, SetAside, with_disk_timeout};
@@ -91,15 +92,17 @@ impl Daemon {
 
         // The engine needs all of the above for its first decisions, and the cluster is joined with
         // the engine's state.
-        let runner =
-            Runner::new(Arc::new(NotifyMetrics::registered(registry, options.features.series)?));
+        let runner = Runner::new(Arc::new(NotifyMetrics::registered(
+            registry,
+            options.config.features.series,
+        )?));
         let position_task = start_engine(
             &handle,
             parts.engine,
             parts.state_files,
             runner,
             parts.senders,
-            options.log_silences,
+            options.logging.silences,
             parts.commands,
         );
         start_watchdog(handle.engine.clone())?;
@@ -110,19 +113,19 @@ impl Daemon {
             background.extend(peer.agree_on_name(options, &parts.delivery).map(spawn));
         }
         let upstream = Arc::clone(&handle.upstream);
-        background.push(spawn(upstream.run(handle.manager.clone(), options.retention)));
+        background.push(spawn(upstream.run(handle.manager.clone(), options.storage.retention)));
         background.extend(parts.confirm.map(|task| spawn(task.run())));
         let maintenance =
-            Maintenance { storage: options.storage_path.clone(), daemon: Arc::clone(&handle) };
-        background.push(spawn(maintenance.clone().run(options.maintenance_interval)));
+            Maintenance { storage: options.storage.path.clone(), daemon: Arc::clone(&handle) };
+        background.push(spawn(maintenance.clone().run(options.storage.maintenance_interval)));
         background.push(spawn(mark_recovered(parts.merged, handle.journal.clone())));
         background.push(spawn(release_freed_memory()));
         background.push(spawn(expire_journal(handle.journal.clone())));
-        let storage = options.storage_path.clone();
+        let storage = options.storage.path.clone();
         background.push(spawn(outline::save_changes(storage, handle.prepared.clone())));
         background.push(spawn(discovery_log::watch(
-            options.config_files.clone(),
-            options.storage_path.clone(),
+            options.config.files.clone(),
+            options.storage.path.clone(),
             handle.reloader.clone(),
             handle.engine.active(),
         )));
@@ -145,7 +148,7 @@ impl Daemon {
         let forwarding = tokio::spawn(async move { manager.run(parts.targets).await });
         let (engine, prepared) = (handle.engine.clone(), handle.prepared.clone());
         let drilled = Arc::clone(&handle.drilled);
-        let tests = ReceiverTests::start(&options.storage_path, engine, prepared, drilled).await?;
+        let tests = ReceiverTests::start(&options.storage.path, engine, prepared, drilled).await?;
         Ok(Self {
             handle,
             maintenance,
@@ -295,7 +298,7 @@ async fn assemble(
     let comes_last = wiring.delivery.borrow().comes_last();
     let cluster = ClusterPeer::start(options, comes_last, registry).await?;
     let history = start_history(options, &wiring.delivery.borrow(), history_is_behind);
-    let (senders, saving_senders) = SenderStates::load(&options.storage_path).await;
+    let (senders, saving_senders) = SenderStates::load(&options.storage.path).await;
     let handle = Arc::new(Handle {
         id: wiring.id,
         rules: wiring.rules,
@@ -307,19 +310,20 @@ async fn assemble(
         confirmation: confirm.as_ref().map(ConfirmTask::watch),
         prometheus: prometheus_handle,
         pushes: Pushes::default(),
-        spool: spool::Status::new(options.systemd_socket),
+        spool: spool::Status::new(options.web.systemd_socket),
         command_pushes: Pushes::default(),
         drilled: Arc::default(),
         scrapes: Scrapes::new(registry)?,
-        delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.features.series)?),
+        delivery_metrics: Arc::new(DeliveryMetrics::new(registry, options.config.features.series)?),
         ready: AtomicBool::new(true),
         engine,
         live: LiveCache::new(),
-        unreadable: UnreadableFiles::watch(&options.storage_path)?,
+        unreadable: UnreadableFiles::watch(&options.storage.path)?,
         expected_alerts: senders.expected_alerts.subscribe(),
         journal,
         history,
         events: options
+            .config
             .features
             .event_recorder
             .then(|| start_event_recorder(registry))
@@ -425,9 +429,9 @@ async fn recover(
 ) -> anyhow::Result<(Recovered, SharedState, Vec<SetAside>)> {
     let journal = options.journal();
     let limits = options.store();
-    let storage = options.storage_path.clone();
-    let has_history = options.history;
-    let retention = options.retention;
+    let storage = options.storage.path.clone();
+    let has_history = options.storage.history;
+    let retention = options.storage.retention;
 
     let recovered = tokio::task::spawn_blocking(move || {
         let recorded_until = history::recorded_until(&storage).filter(|_| has_history);
@@ -483,12 +487,10 @@ mod tests {
         let config = directory.join("prometheus.yml");
         let text = "alerting: {alertmanagers: [{static_configs: [{targets: []}]}]}";
         std::fs::write(&config, text).unwrap();
-        let options = Options {
-            config_files: vec![config],
-            storage_path: directory.to_owned(),
-            auto_reload: false,
-            ..Options::default()
-        };
+        let mut options = Options::default();
+        options.config.files = vec![config];
+        options.storage.path = directory.to_owned();
+        options.config.auto_reload = false;
         Daemon::start(&options, disk, Vec::new(), "http://tocsin", &Registry::new()).await.unwrap()
     }
 

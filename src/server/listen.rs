@@ -2,23 +2,24 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::daemon::{Options, SIDECAR_ADDRESS};
+use crate::flags::{Options, SIDECAR_ADDRESS};
 use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, systemd_listeners};
 
 /// Binds the sockets without accepting connections yet.
 pub(crate) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
-    let limit = ConnectionLimit::new(options.max_connections);
-    if options.systemd_socket {
+    let limit = ConnectionLimit::new(options.web.max_connections);
+    if options.web.systemd_socket {
         let listeners = systemd_listeners(&limit)?;
         anyhow::ensure!(!listeners.is_empty(), "--web.systemd-socket: systemd passed no sockets");
         return Ok(listeners);
     }
 
-    let socket = SocketOptions { mode: options.socket_mode, group: options.socket_group.clone() };
-    let addresses = if options.listen_addresses.is_empty() {
+    let socket =
+        SocketOptions { mode: options.web.socket_mode, group: options.web.socket_group.clone() };
+    let addresses = if options.web.listen_addresses.is_empty() {
         default_addresses(options)
     } else {
-        options.listen_addresses.clone()
+        options.web.listen_addresses.clone()
     };
 
     let mut listeners = Vec::with_capacity(addresses.len());
@@ -26,7 +27,7 @@ pub(crate) async fn bind(options: &Options) -> anyhow::Result<Vec<Listener>> {
         match Listener::bind(address, &socket, &limit).await {
             Ok(listener) => listeners.push(listener),
             // Loki and Mimir use the default port too.
-            Err(error) if options.listen_addresses.is_empty() => {
+            Err(error) if options.web.listen_addresses.is_empty() => {
                 anyhow::bail!("{error}; choose another address with --web.listen-address")
             }
             Err(error) => return Err(error.into()),
@@ -80,7 +81,7 @@ pub(super) fn own_names(external_url: &str) -> Vec<String> {
 /// The base of links in notifications, without a trailing slash: `--web.external-url`, or else the
 /// host name and the listening port.
 pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String {
-    if let Some(url) = &options.external_url {
+    if let Some(url) = &options.web.external_url {
         return url.trim_end_matches('/').to_owned();
     }
     let host = host_name();
@@ -93,7 +94,7 @@ pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String 
 /// `--web.route-prefix`, or else the path of `--web.external-url`, with a leading slash and no
 /// trailing one.
 pub(super) fn route_prefix(options: &Options) -> String {
-    let prefix = match (&options.route_prefix, &options.external_url) {
+    let prefix = match (&options.web.route_prefix, &options.web.external_url) {
         (Some(prefix), _) => prefix.clone(),
         (None, Some(external)) => {
             parse_ignoring_host(external).map(|url| url.path().to_owned()).unwrap_or_default()

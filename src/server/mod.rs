@@ -20,7 +20,8 @@ use crate::api::{
 };
 use crate::check::{CheckHandle, CheckTask};
 use crate::config::flags::Flags;
-use crate::daemon::{Daemon, Options, SIDECAR_ADDRESS, flush_log, start_logging, systemd};
+use crate::daemon::{Daemon, flush_log, start_logging, systemd};
+use crate::flags::{Options, SIDECAR_ADDRESS};
 use crate::journal::{Disk, Files};
 use crate::net::Listener;
 use crate::spool::DefaultAddress;
@@ -33,9 +34,9 @@ const REQUESTS_DEADLINE: Duration = Duration::from_secs(5);
 /// Runs the server until it is signalled.
 pub(crate) fn run(command_line: Flags) -> anyhow::Result<ExitCode> {
     let options = Options::from_command_line(command_line)?;
-    start_logging(options.log_level, options.log_format).context("cannot start logging")?;
+    start_logging(options.logging.level, options.logging.format).context("cannot start logging")?;
     until_signalled(async |stop| {
-        let files = Disk::in_storage(&options.storage_path);
+        let files = Disk::in_storage(&options.storage.path);
         serve_until(options, files, stop).await.map(|()| ExitCode::SUCCESS)
     })
 }
@@ -115,8 +116,8 @@ pub(crate) async fn serve_on(
     let is_standalone = options.is_standalone();
     let options = options.with_implied_cluster();
     let web =
-        Arc::new(WebConfig::load(options.web_config_file.as_deref()).context("--web.config.file")?);
-    let members = (!is_standalone).then(|| Members::new(options.socket_group.as_deref()));
+        Arc::new(WebConfig::load(options.web.config_file.as_deref()).context("--web.config.file")?);
+    let members = (!is_standalone).then(|| Members::new(options.web.socket_group.as_deref()));
     let members = members.transpose().context("--web.socket-group")?.map(Arc::new);
     let external_url = external_url(&options, &listeners);
     let registry = Registry::new();
@@ -163,7 +164,7 @@ pub(crate) async fn serve_on(
     if tokio::time::timeout(REQUESTS_DEADLINE, finished).await.is_err() {
         tracing::warn!(component = "web", "Aborted requests that were still running at shutdown");
     }
-    daemon.stop(options.drain_deadline, check.stop()).await;
+    daemon.stop(options.forwarding.drain_deadline, check.stop()).await;
     tracing::info!("See you next time!");
     Ok(())
 }
@@ -181,20 +182,20 @@ fn api_config(
         intake: Intake::new(&daemon, Arc::clone(&check)),
         daemon,
         check,
-        limits: BodyLimits::new(options.max_body_size, options.read_timeout),
+        limits: BodyLimits::new(options.web.max_body_size, options.web.read_timeout),
         origins: Origins::new(
-            options.cors_origin.clone(),
+            options.web.cors_origin.clone(),
             external_url,
             own_names(external_url),
-            options.ui_mode,
+            options.web.ui_mode,
         ),
         members,
-        page: UiFiles::new(options.ui_mode, options.ui_folder.clone()),
-        user_source: options.user_source.clone(),
-        get_limit: GetLimit::new(options.get_concurrency),
-        timeout: options.request_timeout,
-        confirm_margin: options.confirm.then_some(options.fallback_after),
-        must_page: options.must_page.clone(),
+        page: UiFiles::new(options.web.ui_mode, options.web.ui_folder.clone()),
+        user_source: options.web.user_source.clone(),
+        get_limit: GetLimit::new(options.web.get_concurrency),
+        timeout: options.web.request_timeout,
+        confirm_margin: options.backup.confirm.then_some(options.backup.fallback_after),
+        must_page: options.backup.must_page.clone(),
         route_prefix: route_prefix(options),
         metrics: ApiMetrics::new(&registry)?,
         registry,

@@ -19,7 +19,7 @@ use http::{Method, Request, StatusCode};
 
 use super::refusals;
 use super::response::{self, Response};
-use crate::daemon::UiMode;
+use crate::flags::UiMode;
 use crate::model::Regex;
 
 /// Which origins may use the API from a browser.

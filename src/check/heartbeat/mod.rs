@@ -12,8 +12,9 @@ use tokio::time::Instant;
 use self::ping::Ping;
 use super::flags::expect_protection;
 use super::verdict::{Finding, Subject, Verdict, ago};
+use crate::daemon::clock;
 use crate::daemon::reload::delivery::PreparedDelivery;
-use crate::daemon::{Options, clock};
+use crate::flags::Options;
 use crate::model::Timestamp;
 use crate::remote::timers::scaled;
 
@@ -54,7 +55,7 @@ impl Heartbeat {
         let Some(ping) = Ping::new(options)? else { return Ok(None) };
         Ok(Some(Self {
             ping,
-            period: scaled(PERIOD, options.prometheus_interval),
+            period: scaled(PERIOD, options.config.prometheus_interval),
             next_at: None,
             running: JoinSet::new(),
             last: None,

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use url::Url;
 
 use crate::config::{HttpClientConfig, Proxy, Secret, SecretUrl, TlsConfig, text_file};
-use crate::daemon::Options;
+use crate::flags::Options;
 use crate::net::{ClientOptions, HttpClient, Redactor, Request, Response};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -35,14 +35,14 @@ pub(super) struct Ping {
 impl Ping {
     /// Returns `None` without a URL.
     pub(super) fn new(options: &Options) -> anyhow::Result<Option<Self>> {
-        let target = match (&options.heartbeat_url, &options.heartbeat_url_file) {
+        let target = match (&options.heartbeat.url, &options.heartbeat.url_file) {
             (Some(url), _) => Target::Url(url.clone()),
             (None, Some(path)) => Target::File(path.clone()),
             (None, None) => return Ok(None),
         };
-        let own = options.heartbeat_http_config.as_deref().map(HttpClientConfig::load);
+        let own = options.heartbeat.http_config.as_deref().map(HttpClientConfig::load);
         let own = own.transpose()?.unwrap_or_default();
-        Ok(Some(Self { target, method: options.heartbeat_method.clone(), own }))
+        Ok(Some(Self { target, method: options.heartbeat.method.clone(), own }))
     }
 
     /// `global` is the receivers' `global.http_config`. Its proxy and its CA may serve only the

@@ -19,13 +19,13 @@ use crate::confirm::{
     ClusterState, ConfirmSettings, Confirmer, Counters, ListedAlert, NoLog, Question, ReadConfig,
     Reading, Series, SeriesCounts, UnknownReason,
 };
-use crate::daemon::Options;
 use crate::daemon::backup::alertmanagers::logs::Summary;
 use crate::daemon::reload::delivery::PreparedDelivery;
 use crate::engine::{
     Cluster, DeliveryInput, Engine, EntryDefinition, Input, Plan, PlanDefinition, Scheduled,
     StoreLimits, VirtualRun, alert_hash,
 };
+use crate::flags::Options;
 use crate::model::{
     Alert, ChangeOutcome, Contact, DeliveryOutcome, Destination, FailureReason, Fetch,
     ForwardOutcome, IntegrationId, LabelSet, MatcherMode, NameValidation, Notification, Refill,
@@ -106,7 +106,7 @@ fn zero_counters() -> BTreeMap<Series, SeriesCounts> {
 }
 
 fn confirmer(options: &Options, now: Timestamp) -> Confirmer {
-    let (fallback_after, flags) = (options.fallback_after, options.paging_flags());
+    let (fallback_after, flags) = (options.backup.fallback_after, options.paging_flags());
     Confirmer::new(ConfirmSettings { fallback_after, flags }, now)
 }
 

@@ -13,7 +13,8 @@ use super::warn;
 use crate::cli::alert::post_until;
 use crate::cli::amtool::{self, ApiError, ApiV2, http_client_as, split_credentials};
 use crate::cli::with_causes;
-use crate::daemon::{JOB_USER_AGENT, SIDECAR_ADDRESS};
+use crate::daemon::JOB_USER_AGENT;
+use crate::flags::SIDECAR_ADDRESS;
 use crate::model::{Endpoint, redact_login};
 use crate::spool::{self, JobResult};
 

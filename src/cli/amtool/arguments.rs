@@ -16,7 +16,7 @@ use clap::Command;
 
 use crate::config::yaml::{Decode as _, read};
 use crate::config::{ConfigError, text_file};
-use crate::daemon::SIDECAR_ADDRESS;
+use crate::flags::SIDECAR_ADDRESS;
 use crate::model::Endpoint;
 
 /// A command with its subcommands.

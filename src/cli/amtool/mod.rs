@@ -22,7 +22,8 @@ pub(super) use print::{Table, json_line};
 
 use super::connection::Connection;
 use crate::config::{Authentication, BasicAuth, HttpClientConfig, Position, Secret, Source};
-use crate::daemon::{COMMAND_USER_AGENT, matcher_mode};
+use crate::daemon::COMMAND_USER_AGENT;
+use crate::flags::matcher_mode;
 use crate::model::{
     ApiTime, Endpoint, MatcherMode, PathFlag, parse_flag_duration, parse_http_url, printable,
 };

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::subscriber::NoSubscriber;
 
 use super::listen;
-use crate::daemon::Options;
+use crate::flags::Options;
 use crate::journal::Disk;
 use crate::net::{ListenAddress, Listener};
 use crate::server::listen::bind;
@@ -22,13 +22,11 @@ pub(super) async fn notifier(
     socket: &Path,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    let options = Options {
-        config_files: vec![directory.join("prometheus.yml")],
-        local_routes: Some(directory.join("alertmanager.yml")),
-        storage_path: directory.join("data"),
-        listen_addresses: vec![ListenAddress::Unix(socket.to_owned())],
-        ..Options::default()
-    };
+    let mut options = Options::default();
+    options.config.files = vec![directory.join("prometheus.yml")];
+    options.config.local_routes = Some(directory.join("alertmanager.yml"));
+    options.storage.path = directory.join("data");
+    options.web.listen_addresses = vec![ListenAddress::Unix(socket.to_owned())];
     run(options, async |options| bind(options).await, stop).await
 }
 
@@ -38,11 +36,9 @@ pub(super) async fn alertmanager(
     bound: oneshot::Sender<SocketAddr>,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    let mut options = Options {
-        config_files: vec![directory.join("alertmanager.yml")],
-        storage_path: directory.join("alertmanager-data"),
-        ..Options::default()
-    };
+    let mut options = Options::default();
+    options.config.files = vec![directory.join("alertmanager.yml")];
+    options.storage.path = directory.join("alertmanager-data");
     options.cluster.listen_address = Some("127.0.0.1:0".to_owned());
     options.cluster.settle_timeout = Duration::ZERO;
     let open = async move |options: &mut Options| {
@@ -59,13 +55,13 @@ async fn run(
     open: impl AsyncFnOnce(&mut Options) -> anyhow::Result<Vec<Listener>> + Send + 'static,
     stop: CancellationToken,
 ) -> anyhow::Result<()> {
-    options.drain_deadline = Duration::from_millis(100);
+    options.forwarding.drain_deadline = Duration::from_millis(100);
     let thread = tokio::task::spawn_blocking(move || {
         let _quiet = tracing::subscriber::set_default(NoSubscriber::new());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let served = runtime.block_on(async {
             let listeners = open(&mut options).await?;
-            let files = Disk::in_storage(&options.storage_path);
+            let files = Disk::in_storage(&options.storage.path);
             serve_on(listeners, None, options, files, stop).await
         });
         // Dropping the runtime would panic the file watchers, which wait on its timer.

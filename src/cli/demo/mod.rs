@@ -29,7 +29,8 @@ use self::rule_engine::RuleEngine;
 use self::stand_ins::StandIns;
 use super::amtool::http_client;
 use crate::client::{Client, Endpoint, PushOptions};
-use crate::daemon::{LogLevel, Options, clock, start_logging};
+use crate::daemon::{clock, start_logging};
+use crate::flags::{LogLevel, Options};
 use crate::journal::Disk;
 use crate::model::PathFlag;
 use crate::net::{ListenAddress, Listener, Request};
@@ -129,10 +130,10 @@ async fn run_sidecar(
     stand_ins: &StandIns,
     stop: &CancellationToken,
 ) -> anyhow::Result<ExitCode> {
-    start_logging(options.log_level, options.log_format)?;
+    start_logging(options.logging.level, options.logging.format)?;
     let (listeners, tocsin) = listen(&mut options, TOCSIN.port()).await?;
     stand_ins.prometheus.add_target(tocsin);
-    let files = Disk::in_storage(&options.storage_path);
+    let files = Disk::in_storage(&options.storage.path);
     let serving = async {
         let _stops_all = stop.drop_guard_ref();
         serve_on(listeners, None, options, files, stop.clone()).await
@@ -149,36 +150,36 @@ async fn run_sidecar(
 }
 
 fn options(directory: &Path, prometheus: SocketAddr) -> anyhow::Result<Options> {
-    Ok(Options {
-        config_files: ["prometheus.yml", "fallback.yml"].map(|name| directory.join(name)).into(),
-        local_routes: Some(directory.join("routes.yml")),
-        storage_path: directory.join("data"),
-        prometheus_url: Some(format!("http://{prometheus}").parse()?),
-        pagers: Some(PAGERS.parse().map_err(anyhow::Error::msg)?),
-        confirm: true,
-        confirm_interval: Duration::from_secs(1),
-        fallback_after: Duration::from_secs(3),
-        // Also how long a drill waits before its resolve.
-        prometheus_interval: Duration::from_secs(1),
-        // Failures already show in the mocks' output.
-        log_level: LogLevel::ERROR,
-        ..Options::default()
-    })
+    let mut options = Options::default();
+    options.config.files =
+        ["prometheus.yml", "fallback.yml"].map(|name| directory.join(name)).into();
+    options.config.local_routes = Some(directory.join("routes.yml"));
+    options.storage.path = directory.join("data");
+    options.config.prometheus_url = Some(format!("http://{prometheus}").parse()?);
+    options.backup.pagers = Some(PAGERS.parse().map_err(anyhow::Error::msg)?);
+    options.backup.confirm = true;
+    options.backup.confirm_interval = Duration::from_secs(1);
+    options.backup.fallback_after = Duration::from_secs(3);
+    // Also how long a drill waits before its resolve.
+    options.config.prometheus_interval = Duration::from_secs(1);
+    // Failures already show in the mocks' output.
+    options.logging.level = LogLevel::ERROR;
+    Ok(options)
 }
 
 /// Binds tocsin's socket, on a random port if `port` is taken.
 async fn listen(options: &mut Options, port: u16) -> anyhow::Result<(Vec<Listener>, SocketAddr)> {
     let at = |port| ListenAddress::Tcp { host: TOCSIN.ip().to_string(), port };
-    options.listen_addresses = vec![at(port)];
+    options.web.listen_addresses = vec![at(port)];
     let listeners = match bind(options).await {
         Ok(listeners) => listeners,
         Err(_taken) => {
-            options.listen_addresses = vec![at(0)];
+            options.web.listen_addresses = vec![at(0)];
             bind(options).await?
         }
     };
     let address = listeners.iter().find_map(Listener::local_addr).context("no address")?;
-    options.external_url = Some(format!("http://{address}"));
+    options.web.external_url = Some(format!("http://{address}"));
     Ok((listeners, address))
 }
 

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use crate::daemon::clock;
 use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::fallback_name;
+use crate::flags::parsers::parse_fallback_name;
 use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy};
 
 /// Precedes the name in the entry's group key. A real group key starts with `{`.
@@ -30,7 +31,7 @@ impl OldestName {
     /// Returns true if the log entry announces a name, and so is no notification.
     pub(super) fn receive(&self, key: &LogKey) -> bool {
         let Some(name) = key.group_key.strip_prefix(KEY_PREFIX) else { return false };
-        if let Ok(name) = fallback_name::parse(name)
+        if let Ok(name) = parse_fallback_name(name)
             && self.0.borrow().as_ref().is_none_or(|oldest| name < *oldest)
         {
             self.0.send_replace(Some(name));

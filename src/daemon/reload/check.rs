@@ -15,8 +15,9 @@ use crate::config::{
 };
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::backup::alertmanagers::logs::state_reader;
-use crate::daemon::{Options, SIDECAR_ADDRESS, clock, cluster};
+use crate::daemon::{clock, cluster};
 use crate::discovery::check_targets_file;
+use crate::flags::{Options, SIDECAR_ADDRESS};
 use crate::net::{ListenAddress, WebSettings, group_id};
 use crate::remote::prometheus::Client;
 
@@ -65,20 +66,20 @@ pub fn check_alone(path: &Path, kind: LoneFile) -> anyhow::Result<()> {
 
 /// Builds what a startup builds from the flags alone, and from the files that no reload applies.
 pub(super) fn check_flags(options: &Options) -> anyhow::Result<()> {
-    if let Some(group) = &options.socket_group {
+    if let Some(group) = &options.web.socket_group {
         let has_socket =
-            options.listen_addresses.iter().any(|it| matches!(it, ListenAddress::Unix(_)));
+            options.web.listen_addresses.iter().any(|it| matches!(it, ListenAddress::Unix(_)));
         if has_socket || !options.is_standalone() {
             group_id(group).context("--web.socket-group")?;
         }
     }
-    if options.heartbeat_url.is_some() || options.heartbeat_url_file.is_some() {
-        options.heartbeat_http_config.as_deref().map(HttpClientConfig::load).transpose()?;
+    if options.heartbeat.url.is_some() || options.heartbeat.url_file.is_some() {
+        options.heartbeat.http_config.as_deref().map(HttpClientConfig::load).transpose()?;
     }
-    if let Some(url) = &options.prometheus_url {
-        Client::new(url, options.prometheus_http_config.as_deref())?;
+    if let Some(url) = &options.config.prometheus_url {
+        Client::new(url, options.config.prometheus_http_config.as_deref())?;
     }
-    if options.confirm {
+    if options.backup.confirm {
         state_reader(options)?;
     }
     if options.cluster.is_enabled() {
@@ -89,7 +90,8 @@ pub(super) fn check_flags(options: &Options) -> anyhow::Result<()> {
 
 fn wire(options: &Options) -> anyhow::Result<Wiring> {
     // Without a name, one would be chosen and written to the data directory.
-    let options = Options { fallback_name: Some(Arc::from("check")), ..options.clone() };
+    let mut options = options.clone();
+    options.backup.fallback_name = Some(Arc::from("check"));
     let options = options.with_implied_cluster();
     check_flags(&options)?;
 
@@ -99,10 +101,10 @@ fn wire(options: &Options) -> anyhow::Result<Wiring> {
 
 /// The TCP addresses that a sidecar would listen on, as far as they are known without DNS.
 fn listeners(options: &Options) -> Vec<SocketAddr> {
-    if options.listen_addresses.is_empty() || options.systemd_socket {
+    if options.web.listen_addresses.is_empty() || options.web.systemd_socket {
         return vec![SIDECAR_ADDRESS];
     }
-    let addresses = options.listen_addresses.iter().filter_map(|address| {
+    let addresses = options.web.listen_addresses.iter().filter_map(|address| {
         let ListenAddress::Tcp { host, port } = address else { return None };
         let ip = match host.as_str() {
             "" => Ipv4Addr::UNSPECIFIED.into(),

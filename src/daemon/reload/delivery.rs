@@ -12,10 +12,11 @@ use super::template_files::load_templates;
 use super::warnings;
 use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError, TocsinFile, Warning};
 use crate::daemon::backup::prometheus::{is_implied, unproven_entry};
-use crate::daemon::options::DeliveryMode;
+use crate::daemon::clock;
 use crate::daemon::storage::fallback_name;
-use crate::daemon::{Options, clock};
 use crate::engine::{self, EntryDefinition, Mode, Plan, PlanDefinition, Root};
+use crate::flags::DeliveryMode;
+use crate::flags::Options;
 use crate::history::Rules;
 use crate::model::IntegrationId;
 use crate::notify::{Integration, NotifyContext, build_with_misses};
@@ -150,12 +151,17 @@ pub(crate) fn subscribe(
                 outlines.hold(config, &mut definition);
                 let has_local_routes = definition.options.local_name.is_some();
                 if definition.options.fallback_name.is_some()
-                    || (has_local_routes && options.copy_silences)
+                    || (has_local_routes && options.notifications.copy_silences)
                 {
                     definition.entries = entries();
                 }
-                let prepared =
-                    prepare(config, file, definition, &external_url, options.allow_exec)?;
+                let prepared = prepare(
+                    config,
+                    file,
+                    definition,
+                    &external_url,
+                    options.notifications.allow_exec,
+                )?;
                 PreparedDelivery { rules: rules_of(config, prepared.plan.as_ref()), ..prepared }
             }
         };
@@ -165,7 +171,7 @@ pub(crate) fn subscribe(
         let prepared = Arc::new(PreparedDelivery {
             config: Arc::clone(config),
             tocsin: config.tocsin.clone(),
-            confirmed_entries: options.confirm.then(entries),
+            confirmed_entries: options.backup.confirm.then(entries),
             warnings,
             outlines: Arc::new(outlines.updated(config, &options)),
             ..prepared
@@ -219,7 +225,7 @@ fn define(
     if let Some(local) = &config.second_root {
         let flags = engine::Options {
             local_name: Some(name()),
-            hides_copies: !options.copy_silences,
+            hides_copies: !options.notifications.copy_silences,
             ..options.backup(name())
         };
         let mut definition = outlines.routes(config, file, flags);

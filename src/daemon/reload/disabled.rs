@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 
 use crate::config::{Config, ConfigError, Coordinator, FileKind, StandIn};
-use crate::daemon::{DeliveryMode, Options};
+use crate::flags::{DeliveryMode, Options};
 
 /// A file that was invalid at startup, and still is.
 #[derive(Debug, Clone)]
@@ -30,8 +30,8 @@ impl Part {
         let path = &stand_in.path;
         if config.files.iter().any(|(kind, it, _)| it == path && *kind == FileKind::Tocsin) {
             Self::Jobs
-        } else if options.local_routes.as_ref() == Some(path)
-            || options.local != DeliveryMode::Fallback
+        } else if options.config.local_routes.as_ref() == Some(path)
+            || options.config.local != DeliveryMode::Fallback
         {
             Self::LocalRoutes
         } else {

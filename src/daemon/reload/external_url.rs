@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use url::{Host, Url};
 
-use crate::daemon::Options;
+use crate::flags::Options;
 use crate::net::{ListenAddress, host_name};
 use crate::template::{BackupAccess, UiLinks};
 
@@ -24,7 +24,7 @@ pub(crate) struct ExternalUrl {
 impl ExternalUrl {
     pub(crate) fn new(url: &str, options: &Options, listeners: &[SocketAddr]) -> Self {
         // The default URL has the host name, which in a container is an ID.
-        let given = options.external_url.as_deref().and_then(|url| Url::parse(url).ok());
+        let given = options.web.external_url.as_deref().and_then(|url| Url::parse(url).ok());
         let is_linked = given.as_ref().is_some_and(can_phone_open);
         let flags = match local_url(options, given.as_ref(), listeners) {
             Some(local) if local != DEFAULT_URL => format!(" --tocsin.url={local}"),
@@ -55,17 +55,17 @@ fn can_phone_open(url: &Url) -> bool {
 /// The `--tocsin.url` for a command on this host. `None` with TLS or passwords, for which the
 /// user's own settings must apply.
 fn local_url(options: &Options, external: Option<&Url>, tcp: &[SocketAddr]) -> Option<String> {
-    if options.web_config_file.is_some() {
+    if options.web.config_file.is_some() {
         return None;
     }
     let Some(mut address) = tcp.first().copied() else {
-        let socket = options.listen_addresses.first().filter(|_| !options.systemd_socket);
+        let socket = options.web.listen_addresses.first().filter(|_| !options.web.systemd_socket);
         return socket.map(socket_url);
     };
     if address.ip().is_unspecified() {
         address.set_ip(Ipv4Addr::LOCALHOST.into());
     }
-    let prefix = options.route_prefix.as_deref().or_else(|| external.map(Url::path));
+    let prefix = options.web.route_prefix.as_deref().or_else(|| external.map(Url::path));
     Some(match prefix.unwrap_or_default().trim_matches('/') {
         "" => format!("http://{address}"),
         prefix => format!("http://{address}/{prefix}"),
@@ -89,8 +89,8 @@ mod tests {
     #[test]
     fn the_ack_command_finds_the_socket_from_any_directory() {
         let command = |address: &str| {
-            let listen_addresses = vec![address.parse().unwrap()];
-            let options = Options { listen_addresses, ..Options::default() };
+            let mut options = Options::default();
+            options.web.listen_addresses = vec![address.parse().unwrap()];
             format!("tocsin ack{}", ExternalUrl::new("", &options, &[]).access.flags)
         };
         assert!(command("unix:tocsin.sock").contains("unix:/"));

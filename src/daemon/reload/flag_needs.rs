@@ -2,7 +2,7 @@
 //! a failed startup loses pages.
 
 use crate::config::{Config, Warning, WarningCode};
-use crate::daemon::{DeliveryMode, Options};
+use crate::flags::{DeliveryMode, Options};
 
 #[derive(Debug, Clone, Copy)]
 enum Need {
@@ -51,9 +51,9 @@ impl Need {
                 config.second_root.is_some() || (has_both && mode == DeliveryMode::Always)
             }
             Self::BackupOrLocalRoutes => has_both && mode != DeliveryMode::Shadow,
-            Self::Confirmation => options.confirm,
-            Self::Pagers => options.pagers.is_some(),
-            Self::ReceiversOrConfirmation => has_receivers || options.confirm,
+            Self::Confirmation => options.backup.confirm,
+            Self::Pagers => options.backup.pagers.is_some(),
+            Self::ReceiversOrConfirmation => has_receivers || options.backup.confirm,
         }
     }
 

@@ -9,7 +9,8 @@ use super::disabled;
 use super::outline::Outlines;
 use super::reloader::Status;
 use crate::config::{Config, ConfigError, Coordinator, FILE_POLL_INTERVAL, FileWatcher, StandIn};
-use crate::daemon::{Options, clock};
+use crate::daemon::clock;
+use crate::flags::Options;
 
 pub(super) struct Loader {
     pub(super) coordinator: Coordinator,
@@ -30,10 +31,13 @@ impl Loader {
         options: &Options,
         delivery: Arc<DeliverySwitch>,
     ) -> Result<Self, ConfigError> {
-        let watched = coordinator.paths().iter().chain(&options.web_config_file).cloned().collect();
+        let watched = coordinator.paths().iter().chain(&options.web.config_file).cloned().collect();
         let mut loader = Self {
             coordinator,
-            watcher: options.auto_reload.then(|| FileWatcher::new(watched, FILE_POLL_INTERVAL)),
+            watcher: options
+                .config
+                .auto_reload
+                .then(|| FileWatcher::new(watched, FILE_POLL_INTERVAL)),
             status: Status { overridden: options.sources.overridden.clone(), ..Status::default() },
             options: options.clone(),
             delivery,
@@ -41,7 +45,7 @@ impl Loader {
         };
 
         if let Err(error) = loader.load(&[]) {
-            loader.delivery.set_outlines(Outlines::load(&options.storage_path).await);
+            loader.delivery.set_outlines(Outlines::load(&options.storage.path).await);
             let paths = loader.coordinator.paths().to_vec();
             loader.load_without_invalid(&paths, error)?;
         }
@@ -140,14 +144,14 @@ impl Loader {
     /// A mistake in one of these fails the reload, so its repair must cause another.
     fn watch_files_of(&mut self, next: &Options) {
         let single = [
-            &next.local_routes,
-            &next.web_config_file,
-            &next.prometheus_http_config,
-            &next.heartbeat_http_config,
+            &next.config.local_routes,
+            &next.web.config_file,
+            &next.config.prometheus_http_config,
+            &next.heartbeat.http_config,
             &next.cluster.tls_config,
         ];
-        let files = next.config_files.iter().chain(single.into_iter().flatten());
-        let loaded = self.coordinator.paths().iter().chain(&self.options.web_config_file);
+        let files = next.config.files.iter().chain(single.into_iter().flatten());
+        let loaded = self.coordinator.paths().iter().chain(&self.options.web.config_file);
         let loaded = Vec::from_iter(loaded);
         self.checked_files = files.filter(|file| !loaded.contains(file)).cloned().collect();
 

@@ -18,9 +18,9 @@ use tokio::sync::watch;
 
 use super::delivery::PreparedDelivery;
 use crate::config::{AlertmanagerFile, Config, ExpectedAlertConfig, FileKind, StandIn, TocsinFile};
-use crate::daemon::Options;
 use crate::daemon::storage::json_file::JsonFile;
 use crate::engine::{self, PlanDefinition};
+use crate::flags::Options;
 use crate::model::format_duration;
 
 /// By absolute path. This is a stored format.

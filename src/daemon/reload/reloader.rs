@@ -14,8 +14,8 @@ use super::loader::Loader;
 use crate::config::{
     AlertmanagerConfig, Config, ConfigError, Coordinator, FileWatcher, ReloadStatus,
 };
-use crate::daemon::Options;
 use crate::daemon::host::systemd;
+use crate::flags::Options;
 use crate::net::blocking::run_blocking;
 
 const TENANT_RETRY_DELAY: Duration = Duration::from_secs(2);

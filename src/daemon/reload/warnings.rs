@@ -9,7 +9,7 @@ use super::reloader::NO_DELIVERY_WARNING;
 use super::{flag_needs, referenced_files, target_rules};
 use crate::config::alertmanager::Integration as Settings;
 use crate::config::{AlertmanagerFile, Config, Position, Warning, WarningCode, glob};
-use crate::daemon::Options;
+use crate::flags::Options;
 use crate::notify::{Integration, NotifyContext, check_email_addresses};
 use crate::template::{self, Template, TemplateSet, WarningKind};
 

@@ -19,8 +19,9 @@ use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::backup::alertmanagers::Upstream;
 use crate::daemon::backup::alertmanagers::logs;
 use crate::daemon::backup::prometheus::implied_config;
-use crate::daemon::{Options, clock};
+use crate::daemon::clock;
 use crate::discovery::{self, DiscoverySet, TargetGroup, TargetSets};
+use crate::flags::Options;
 use crate::forward::{
     self, AddressError, HttpPost, Post, SetConfig, alertmanagers_from_group, is_own,
 };
@@ -54,18 +55,19 @@ impl Wiring {
         external_url: &str,
         registry: &Registry,
     ) -> anyhow::Result<Self> {
-        let implied = options.prometheus_url.as_ref().map(|_| implied_config()).transpose()?;
+        let implied =
+            options.config.prometheus_url.as_ref().map(|_| implied_config()).transpose()?;
         let mut coordinator = Coordinator::new(
-            options.config_files.clone(),
+            options.config.files.clone(),
             Box::new(|name| std::env::var(name).ok()),
         )
-        .with_local_routes(options.local_routes.clone())
+        .with_local_routes(options.config.local_routes.clone())
         .with_flags_in(options.sources.command_line.config_files())
-        .with_matcher_mode(options.features.matcher_mode)
+        .with_matcher_mode(options.config.features.matcher_mode)
         .with_default_prometheus(implied)
-        .with_expand_env(options.expand_env);
+        .with_expand_env(options.config.expand_env);
 
-        if let Some(file) = options.web_config_file.clone() {
+        if let Some(file) = options.web.config_file.clone() {
             // The server reads this file itself. Reading it here makes a reload report its errors.
             coordinator.subscribe(move |_config| {
                 WebSettings::read(Some(&file))?;
@@ -77,8 +79,8 @@ impl Wiring {
         let id: Arc<str> = Arc::from(uuid::Uuid::new_v4().to_string());
         let rules = intake_rules::subscribe(
             &mut coordinator,
-            options.alerts_relabel,
-            options.features.matcher_mode,
+            options.alerts.relabel,
+            options.config.features.matcher_mode,
         );
         let status_text = subscribe_status(&mut coordinator);
         let upstream =
@@ -92,7 +94,7 @@ impl Wiring {
             Arc::new(ForwardStore {
                 engine: engine.clone(),
                 upstream: Arc::clone(&upstream),
-                storage: options.storage_path.clone(),
+                storage: options.storage.path.clone(),
             }),
             forward::Metrics::new(registry)?,
         );
@@ -122,10 +124,10 @@ fn forward_options(
     listeners: Vec<SocketAddr>,
 ) -> forward::Options {
     forward::Options {
-        queue_capacity: options.queue_capacity.max(1),
-        max_batch_size: options.batch_size,
-        drain_on_shutdown: options.drain,
-        drain_timeout: options.drain_deadline,
+        queue_capacity: options.forwarding.queue_capacity.max(1),
+        max_batch_size: options.forwarding.batch_size,
+        drain_on_shutdown: options.forwarding.drain,
+        drain_timeout: options.forwarding.drain_deadline,
         id,
         listeners,
         clock: Arc::new(clock::now),

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::state_files::replace_file;
-use crate::daemon::{Options, clock};
+use crate::daemon::clock;
+use crate::flags::Options;
+use crate::flags::parsers::{MAX_NAME_BYTES, parse_fallback_name};
 use crate::journal::{create_directory, with_disk_timeout};
 use crate::model::Timestamp;
 use crate::net::host_name;
@@ -15,26 +17,14 @@ use crate::net::host_name;
 /// The files in `--storage.path` that keep the default name, alone and in a cluster.
 const FILE: &str = "fallback-name";
 const CLUSTER_FILE: &str = "cluster-name";
-/// The name is part of every group key, which some services limit.
-const MAX_NAME_BYTES: usize = 128;
 const DISK_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Validates `--delivery.fallback-name`.
-pub(crate) fn parse(text: &str) -> Result<Arc<str>, String> {
-    if text.is_empty() || text.len() > MAX_NAME_BYTES || text.chars().any(char::is_control) {
-        return Err(format!(
-            "expected a name of 1 to {MAX_NAME_BYTES} bytes without control characters"
-        ));
-    }
-    Ok(Arc::from(text))
-}
 
 /// Returns the name from the flags, or else the one stored in the data directory.
 ///
 /// This blocks on the disk. It runs only once a configuration needs the name, so other setups leave
 /// no file behind.
 pub(crate) fn resolve(options: &Options) -> Arc<str> {
-    if let Some(name) = &options.fallback_name {
+    if let Some(name) = &options.backup.fallback_name {
         return Arc::clone(name);
     }
 
@@ -47,7 +37,7 @@ pub(crate) fn resolve(options: &Options) -> Arc<str> {
         let host = host_name().unwrap_or_else(|| "tocsin".to_owned());
         (FILE, format!("{host:.64}-{random}"))
     };
-    store(&options.storage_path.join(file), new.into(), read)
+    store(&options.storage.path.join(file), new.into(), read)
 }
 
 /// Stores the name on which the peers have agreed. This blocks on the disk.
@@ -79,7 +69,7 @@ fn store(path: &Path, new: Arc<str>, kept: fn(&Path) -> Option<Arc<str>>) -> Arc
 fn read(path: &Path) -> Option<Arc<str>> {
     let mut text = String::new();
     fs::File::open(path).ok()?.take(2 * MAX_NAME_BYTES as u64).read_to_string(&mut text).ok()?;
-    parse(text.trim()).ok()
+    parse_fallback_name(text.trim()).ok()
 }
 
 fn write(path: &Path, name: Arc<str>) -> io::Result<Arc<str>> {
@@ -94,11 +84,15 @@ mod tests {
 
     use super::*;
 
+    fn storing_in(directory: &Path) -> Options {
+        let mut options = Options::default();
+        options.storage.path = directory.to_owned();
+        options
+    }
+
     #[test]
     fn the_default_name_is_chosen_once_per_data_directory() {
-        let name_in = |directory: &Path| {
-            resolve(&Options { storage_path: directory.into(), ..Options::default() })
-        };
+        let name_in = |directory: &Path| resolve(&storing_in(directory));
         let directories = [(); 3].map(|()| tempfile::tempdir().unwrap());
         let names = directories.each_ref().map(|directory| name_in(directory.path()));
         assert!(names[0].starts_with(&host_name().unwrap()), "{names:?}");
@@ -110,20 +104,20 @@ mod tests {
     fn a_new_data_directory_is_private() {
         let parent = tempfile::tempdir().unwrap();
         let data = parent.path().join("data");
-        resolve(&Options { storage_path: data.clone(), ..Options::default() });
+        resolve(&storing_in(&data));
         assert_eq!(fs::metadata(data).unwrap().mode() & 0o777, 0o700);
     }
 
     #[test]
     fn a_peer_keeps_the_agreed_name_and_the_flag_overrides_it() {
         let directory = tempfile::tempdir().unwrap();
-        let mut options = Options { storage_path: directory.path().into(), ..Options::default() };
+        let mut options = storing_in(directory.path());
         options.cluster = options.cluster.with_default_listen_address();
         assert!(resolve(&options).starts_with("cluster-"));
         store_cluster_name(directory.path(), "cluster-0".into());
         assert_eq!(&*resolve(&options), "cluster-0");
-        options.fallback_name = Some(parse("site-a").unwrap());
+        options.backup.fallback_name = Some(parse_fallback_name("site-a").unwrap());
         assert_eq!(&*resolve(&options), "site-a");
-        assert!(parse("").is_err() && parse("a\nb").is_err());
+        assert!(parse_fallback_name("").is_err() && parse_fallback_name("a\nb").is_err());
     }
 }

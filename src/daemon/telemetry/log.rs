@@ -2,7 +2,6 @@
 //! Prometheus and Alertmanager: `time`, `level`, `source`, `msg`, then the event's own.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
-use std::str::FromStr;
 use std::{fmt, io, thread};
 
 use tracing::field::{Field, Visit};
@@ -18,52 +17,8 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use super::log_queue::{self, QueueWriter};
 use crate::daemon::clock;
 use crate::daemon::host::systemd;
+use crate::flags::{LogFormat, LogLevel};
 use crate::model::printable;
-
-/// `--log.format`
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LogFormat {
-    /// `time=… level=INFO msg="…" key=value`
-    Logfmt,
-    /// `{"time":"…","level":"INFO","msg":"…","key":"value"}`
-    Json,
-}
-
-impl FromStr for LogFormat {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text {
-            "logfmt" => Ok(Self::Logfmt),
-            "json" => Ok(Self::Json),
-            _ => Err(format!("unrecognized log format {text:?}: expected logfmt or json")),
-        }
-    }
-}
-
-/// `--log.level`
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LogLevel(LevelFilter);
-
-impl LogLevel {
-    pub const ERROR: Self = Self(LevelFilter::ERROR);
-}
-
-impl FromStr for LogLevel {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text {
-            "debug" => Ok(Self(LevelFilter::DEBUG)),
-            "info" => Ok(Self(LevelFilter::INFO)),
-            "warn" => Ok(Self(LevelFilter::WARN)),
-            "error" => Ok(Self(LevelFilter::ERROR)),
-            _ => {
-                Err(format!("unrecognized log level {text:?}: expected debug, info, warn or error"))
-            }
-        }
-    }
-}
 
 /// Starts logging to standard error. Dependencies log only errors, because a client could make them
 /// emit thousands of warnings.

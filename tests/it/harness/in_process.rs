@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use tempfile::TempDir;
-use tocsin::daemon::Options;
+use tocsin::flags::Options;
 use tocsin::journal::SimulatedDisk;
 use tocsin::net::ListenAddress;
 use tokio::runtime::Runtime;
@@ -66,11 +66,10 @@ impl Drop for InProcess {
 }
 
 fn options(directory: &Path, port: u16) -> Options {
-    Options {
-        config_files: vec![directory.join("prometheus.yml")],
-        storage_path: PathBuf::from(directory),
-        listen_addresses: vec![ListenAddress::Tcp { host: "127.0.0.1".to_owned(), port }],
-        auto_reload: false,
-        ..Options::default()
-    }
+    let mut options = Options::default();
+    options.config.files = vec![directory.join("prometheus.yml")];
+    options.storage.path = PathBuf::from(directory);
+    options.web.listen_addresses = vec![ListenAddress::Tcp { host: "127.0.0.1".to_owned(), port }];
+    options.config.auto_reload = false;
+    options
 }

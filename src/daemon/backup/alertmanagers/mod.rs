@@ -30,9 +30,9 @@ use self::silenced::SilencedCache;
 pub use self::silenced::UpstreamSilences;
 pub(crate) use self::status_reader::StatusReader;
 use crate::config::Coordinator;
-use crate::daemon::Options;
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::engine::SilenceOrigin;
+use crate::flags::Options;
 use crate::model::{Destination, printable_line};
 use crate::remote::alertmanager::Client;
 use crate::remote::alertmanager::client::{Clients, subscribe};
@@ -84,7 +84,7 @@ impl Upstream {
         coordinator: &mut Coordinator,
     ) -> Self {
         let clients = subscribe(coordinator);
-        let edits = EditLog::new(&options.storage_path);
+        let edits = EditLog::new(&options.storage.path);
         Self {
             engine,
             clients,

@@ -11,8 +11,8 @@ use super::observation::{Observation, State};
 use super::proof::{Proof, Rising};
 use super::reader::{READ_PERIOD, RETRY_DELAY};
 use super::timeouts::{Found, Sender, TimedOut, Timeouts};
-use crate::daemon::Options;
 use crate::engine::{DirectPath, Engine};
+use crate::flags::Options;
 use crate::forward::QueueView;
 use crate::model::{Accepted, AlertId, LabelSet, Timestamp};
 use crate::remote::prometheus::metrics::Notifications;
@@ -54,8 +54,8 @@ impl SimulatedPolls {
         Self {
             observed: Observation { ready: Ok(()), ..observed },
             proof: Proof::default(),
-            direct: DirectWatch::new(options.prometheus_interval, now),
-            rising: Rising::new(options.fallback_after, options.prometheus_interval),
+            direct: DirectWatch::new(options.config.prometheus_interval, now),
+            rising: Rising::new(options.backup.fallback_after, options.config.prometheus_interval),
             timeouts: Timeouts::default(),
             read_rules_at: now,
             started_at: (now, Instant::now()),

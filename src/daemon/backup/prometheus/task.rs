@@ -20,10 +20,11 @@ use super::timeouts::{Found, TimedOut, Timeouts};
 use crate::config::{HttpClientConfig, IntakeRules, TenantRename, tenant_sent_by};
 use crate::daemon::reload::delivery::DeliverySwitch;
 use crate::daemon::storage::json_file::JsonFile;
-use crate::daemon::{Handle, Options, clock};
+use crate::daemon::{Handle, clock};
 use crate::discovery::{TargetGroup, TargetSets};
 use crate::engine::store::constant_rules::ConstantRules;
 use crate::engine::{DeliveryInput, Input};
+use crate::flags::Options;
 use crate::remote::prometheus::{Client, MAX_EMPTY_AT_STARTUP, PUSH_PERIOD};
 use crate::remote::timers::scaled;
 
@@ -90,19 +91,20 @@ impl PrometheusTask {
         options: &Options,
         listeners: &[SocketAddr],
     ) -> anyhow::Result<Option<Self>> {
-        let Some(url) = &options.prometheus_url else { return Ok(None) };
-        let http_config = options.prometheus_http_config.as_deref();
+        let Some(url) = &options.config.prometheus_url else { return Ok(None) };
+        let http_config = options.config.prometheus_http_config.as_deref();
         let client = Client::new(url, http_config)?;
         let config = http_config.map(HttpClientConfig::load).transpose()?;
         let tenant = config.and_then(|config| tenant_sent_by(&config).ok()?);
-        let tenant = tenant.map(|it| TenantRename::apply(&options.tenant_renames, &it).to_owned());
+        let tenant =
+            tenant.map(|it| TenantRename::apply(&options.alerts.tenant_renames, &it).to_owned());
 
-        let path = options.storage_path.join("prometheus.json");
+        let path = options.storage.path.join("prometheus.json");
         let file = JsonFile::new(path, "prometheus", "Prometheus's list of Alertmanagers");
         let state: State = file.load("waiting for Prometheus").await.unwrap_or_default();
         let observed = Observation::restored(&client.base, http_config.is_some(), state);
 
-        let interval = options.prometheus_interval;
+        let interval = options.config.prometheus_interval;
         Ok(Some(Self {
             observed: watch::Sender::new(observed.clone()),
             reader: Reader::new(client, observed, interval, listeners),
@@ -112,7 +114,7 @@ impl PrometheusTask {
             lacking: Lacking::default(),
             timeouts: Timeouts::default(),
             interval,
-            fallback_after: options.fallback_after,
+            fallback_after: options.backup.fallback_after,
             file,
             sent_groups: None,
             sent_sender: None,

@@ -258,7 +258,7 @@ fn a_kill_right_after_a_startup_does_not_count_the_downtime_twice() {
 #[test]
 fn a_restored_trigger_that_is_resent_times_out_at_its_own_end() {
     let mut world = site(1);
-    world.flags.fallback_on = selectors("name=failing");
+    world.flags.backup.fallback_on = selectors("name=failing");
     world.start();
     world.fire("a");
     world.fire("failing");

@@ -252,7 +252,7 @@ fn an_accepted_alert_waits_while_prometheus_starts_and_for_its_new_list() {
 fn a_restored_alert_that_expired_while_prometheus_started_also_waits_for_the_new_list() {
     for (has_moved, pages) in [(true, vec![]), (false, vec![sent(420, &["rule"])])] {
         let mut world = beside_prometheus(1);
-        (world.flags.confirm, world.read_phase) = (true, u64::MAX);
+        (world.flags.backup.confirm, world.read_phase) = (true, u64::MAX);
         world.start();
         push(&mut world, &["rule"]);
         world.run_to_second(60);

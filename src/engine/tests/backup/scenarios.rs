@@ -271,7 +271,7 @@ fn s15_a_silence_from_either_peer_stops_repeats_but_not_the_resolve() {
 #[test]
 fn s16_the_fallback_on_alert_strands_all_alerts() {
     let mut world = site(1);
-    world.flags.fallback_on = selectors("name=failing");
+    world.flags.backup.fallback_on = selectors("name=failing");
     world.relabel = dropping("dropped");
     world.start();
     world.fire("a");

@@ -11,7 +11,7 @@ const HOUR: u64 = 60 * MINUTE;
 /// A sidecar whose Alertmanager is unreachable from the start.
 fn cut_off(grace_minutes: u64) -> World {
     let mut world = site(1);
-    world.flags.timeout_grace = Some(secs(grace_minutes * MINUTE));
+    world.flags.alerts.timeout_grace = Some(secs(grace_minutes * MINUTE));
     world.start();
     world.cut_off();
     world

@@ -16,7 +16,7 @@ fn resolved_under_a_silence(mut world: World) -> World {
 
 fn with_grace(definition: &PlanDefinition) -> World {
     let mut world = World::new(definition, 1);
-    world.flags.timeout_grace = Some(secs(15 * MINUTE));
+    world.flags.alerts.timeout_grace = Some(secs(15 * MINUTE));
     world.start();
     world
 }

@@ -22,8 +22,8 @@ pub(super) fn route(selector: &str, receiver: &str) -> RouteDefinition {
 }
 
 pub(super) fn set_flags(world: &mut World, pagers: &str, must_page: &str) {
-    world.flags.pagers = Some(pagers.parse().unwrap());
-    world.flags.must_page = selectors(must_page);
+    world.flags.backup.pagers = Some(pagers.parse().unwrap());
+    world.flags.backup.must_page = selectors(must_page);
     world.start();
 }
 

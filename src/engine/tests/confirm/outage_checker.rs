@@ -130,8 +130,11 @@ fn got_stale_copy(world: &World, alertmanager: &Alertmanager) -> bool {
     let recent = alertmanager.accepted.iter().rev().take_while(|(at, ..)| *at > since);
     recent.flat_map(|(.., alerts)| alerts).any(|alert| {
         let has_grace = alert.name() != "Watchdog";
-        let grace =
-            if has_grace { world.flags.timeout_grace.unwrap_or_default() } else { Duration::ZERO };
+        let grace = if has_grace {
+            world.flags.alerts.timeout_grace.unwrap_or_default()
+        } else {
+            Duration::ZERO
+        };
         alert.sender() == Some(PROMETHEUS)
             && !alert.is_resolved_at(now)
             && !alert.is_marked_late()
@@ -206,7 +209,7 @@ impl OutageChecker {
                 return Err("paged while muted or ended");
             }
             let closes_at = self.reachable_at
-                + world.flags.timeout_grace.unwrap_or_default()
+                + world.flags.alerts.timeout_grace.unwrap_or_default()
                 + secs(VALIDITY - STEP);
             let is_outage = self.unreachable_at + secs(2 * STEP) >= now;
             let has_lasted =
@@ -262,7 +265,7 @@ impl OutageChecker {
              fallback {:?}",
             clock(world.sidecar.now),
             world.states(name),
-            world.flags.timeout_grace.unwrap_or_default().as_secs(),
+            world.flags.alerts.timeout_grace.unwrap_or_default().as_secs(),
             clock(watched.fired_at),
             clock(watched.renewed_at),
             clock(watched.excused_until),

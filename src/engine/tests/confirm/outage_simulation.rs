@@ -38,7 +38,7 @@ impl Run {
         let night = RouteDefinition { mute_time_intervals, ..route("name=page-night", "team") };
         let definition = with_routes(vec![night, route("name=~page.*|Watchdog", "team")]);
         let mut world = unread(&definition);
-        world.flags.timeout_grace = Some(secs(random.u64(..2) * 15 * MINUTE));
+        world.flags.alerts.timeout_grace = Some(secs(random.u64(..2) * 15 * MINUTE));
         world.read_phase = random.u64(..MINUTE / STEP) * STEP;
         world.start();
         let model = Alertmanager::new(definition, 0, START);

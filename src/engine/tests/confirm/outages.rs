@@ -43,7 +43,7 @@ pub(super) fn protected(definition: &PlanDefinition) -> World {
 }
 
 pub(super) fn must_page(world: &mut World, selector: &str) {
-    world.flags.must_page = selectors(selector);
+    world.flags.backup.must_page = selectors(selector);
     world.start();
 }
 
@@ -367,7 +367,7 @@ fn the_backup_resolves_its_page_after_the_alert_has_stopped_paging() {
 #[test]
 fn fallback_on_pages_again_and_still_applies_the_copied_mutes() {
     let mut world = unread(&usual());
-    world.flags.fallback_on = selectors("name=failing");
+    world.flags.backup.fallback_on = selectors("name=failing");
     world.start();
     fire_all(&mut world, &["page", "source", "page-target", "warning"]);
     world.run(5);

@@ -91,7 +91,7 @@ fn one_failing_integration_is_enough_unless_it_is_excluded() {
         (Some(".*/webhook"), "excluded", &[]),
     ] {
         let mut world = World::new(&two_kinds, 1);
-        world.flags.pagers = only.map(|only| only.parse().unwrap());
+        world.flags.backup.pagers = only.map(|only| only.parse().unwrap());
         world.start();
         world.answer("team/slack/1", Answer::Refuse);
         world.fire("a");

@@ -109,7 +109,7 @@ fn simulate(setting: Setting, seeds: impl Iterator<Item = u64> + Clone) -> usize
     for seed in seeds.clone() {
         let mut random = Rng::with_seed(seed);
         let mut world = World::new(&upstream(&mut random), random.u32(1..=3));
-        world.flags.timeout_grace = Some(secs(random.u64(..2) * 15 * MINUTE));
+        world.flags.alerts.timeout_grace = Some(secs(random.u64(..2) * 15 * MINUTE));
         set_flags(&mut world, "team/.*", "name=~.+");
         world.read_phase = random.u64(..MINUTE / STEP) * STEP;
         for alertmanager in &mut world.alertmanagers {

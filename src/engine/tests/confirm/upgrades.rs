@@ -7,7 +7,7 @@ use crate::engine::tests::world::{MINUTE, NOTHING, World};
 
 fn with_grace() -> World {
     let mut world = unread(&usual());
-    world.flags.timeout_grace = Some(secs(15 * MINUTE));
+    world.flags.alerts.timeout_grace = Some(secs(15 * MINUTE));
     world.start();
     world.run(1);
     world

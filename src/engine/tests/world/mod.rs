@@ -54,8 +54,8 @@ use super::simulation::notifier::Downtime;
 use super::simulation::process::Time;
 use super::stages::silence;
 use crate::confirm::{Confirmer, Question};
-use crate::daemon;
 use crate::engine::{DeliveryInput, Input, PlanDefinition, Report, SilenceNote};
+use crate::flags;
 use crate::model::{Destination, RelabelConfig, Timestamp};
 
 pub(super) const STEP: u64 = 5;
@@ -81,7 +81,7 @@ pub(super) struct World {
     pub(super) elsewhere: BTreeMap<&'static str, Timestamp>,
 
     /// tocsin's flags. They and the next six fields take effect at [`Self::start`].
-    pub(super) flags: daemon::Options,
+    pub(super) flags: flags::Options,
     /// Without a backup, tocsin only forwards.
     pub(super) has_backup: bool,
     /// `fallback.yml`
@@ -130,7 +130,7 @@ impl World {
     /// delay, so an alert is on time from the first second on.
     pub(super) fn new(definition: &PlanDefinition, replicas: u32) -> Self {
         Self::with(definition, replicas, |world| {
-            world.flags.confirm = true;
+            world.flags.backup.confirm = true;
             world.alertmanagers.iter_mut().for_each(|it| it.version = (0, 29));
         })
     }

@@ -90,7 +90,7 @@ impl World {
     }
 
     pub(super) fn poll_if_due(&mut self) {
-        if self.elapsed() % self.flags.prometheus_interval.as_secs() == STEP {
+        if self.elapsed() % self.flags.config.prometheus_interval.as_secs() == STEP {
             self.poll();
         }
     }

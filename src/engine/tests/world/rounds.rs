@@ -2,16 +2,16 @@
 
 use super::{ENTRY, Link, MINUTE, STEP, World, clock, labels_of};
 use crate::confirm::{ConfirmSettings, Confirmer, Question, ReadConfig};
-use crate::daemon;
 use crate::engine::Input;
 use crate::engine::tests::sim::{START, secs};
+use crate::flags;
 use crate::model::{ConfirmationState, Destination, Timestamp};
 
 /// These reads happen at the next step.
 const URGENT_INTERVAL: u64 = 12;
 
-pub(super) fn confirmer(flags: &daemon::Options, now: Timestamp) -> Confirmer {
-    let (fallback_after, flags) = (flags.fallback_after, flags.paging_flags());
+pub(super) fn confirmer(flags: &flags::Options, now: Timestamp) -> Confirmer {
+    let (fallback_after, flags) = (flags.backup.fallback_after, flags.paging_flags());
     Confirmer::new(ConfirmSettings { fallback_after, flags }, now)
 }
 
@@ -24,7 +24,8 @@ impl World {
 
     pub(super) fn confirm_if_due(&mut self) {
         let since_read = (self.elapsed() + MINUTE).checked_sub(self.read_phase);
-        let Some(since_read) = since_read.filter(|_| self.flags.confirm).map(|it| it % MINUTE)
+        let Some(since_read) =
+            since_read.filter(|_| self.flags.backup.confirm).map(|it| it % MINUTE)
         else {
             return;
         };

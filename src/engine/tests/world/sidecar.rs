@@ -10,7 +10,7 @@ use super::link::read_late;
 use super::network::{Client, with_times};
 use super::{ENTRY, World, rounds, upstream};
 use crate::config::tenant_rules;
-use crate::daemon::{self, unproven_entry};
+use crate::daemon::unproven_entry;
 use crate::engine::tests::sim::{Sim, matcher, secs};
 use crate::engine::tests::simulation::notifier::{Downtime, Notifier};
 use crate::engine::tests::simulation::process::{Daemon, Entry, Process, Time, set_config};
@@ -18,6 +18,7 @@ use crate::engine::{
     Action, Cluster, DeliveryInput, EntryDefinition, Handled, Input, Options, PlanDefinition,
     ReportLevel, StoreLimits,
 };
+use crate::flags;
 use crate::forward::{Post, QueueView, SetConfig};
 use crate::model::{
     Accepted, Alert, Destination, Matchers, NameValidation, NotifiedBy, Regex, RelabelAction,
@@ -25,9 +26,11 @@ use crate::model::{
 };
 
 /// The server's defaults, apart from the one that depends on the machine's memory.
-pub(super) fn default_flags() -> daemon::Options {
-    static FLAGS: LazyLock<daemon::Options> = LazyLock::new(daemon::Options::default);
-    daemon::Options { alerts_max_bytes: Some(StoreLimits::default().max_bytes), ..FLAGS.clone() }
+pub(super) fn default_flags() -> flags::Options {
+    static FLAGS: LazyLock<flags::Options> = LazyLock::new(flags::Options::default);
+    let mut flags = FLAGS.clone();
+    flags.alerts.max_bytes = Some(StoreLimits::default().max_bytes);
+    flags
 }
 
 pub(crate) fn selectors(text: &str) -> Vec<Matchers> {
@@ -193,7 +196,7 @@ impl World {
 
     /// Sets `--alertmanager.late-max-age=0s`, so that a page that a fault has cost stays lost.
     pub(crate) fn without_late_delivery(&mut self) {
-        self.flags.late_max_age = Duration::ZERO;
+        self.flags.forwarding.late_max_age = Duration::ZERO;
         let now = self.sidecar.now;
         self.sidecar.engine.limits.late_max_age = Duration::ZERO;
         self.sidecar.engine.switch_late_delivery(now);
@@ -201,7 +204,7 @@ impl World {
 
     /// Sets `--delivery.pagers`.
     pub(crate) fn set_pagers(&mut self, list: &str) {
-        self.flags.pagers = Some(list.parse().unwrap());
+        self.flags.backup.pagers = Some(list.parse().unwrap());
         self.start();
     }
 
@@ -357,7 +360,7 @@ impl World {
             None if self.has_backup => Some(with(self.flags.backup(name), &self.backup)),
             routes => routes.as_ref().map(|routes| with(self.flags.local_routes(name), routes)),
         };
-        let (limits, confirms) = (self.flags.store(), self.flags.confirm);
+        let (limits, confirms) = (self.flags.store(), self.flags.backup.confirm);
         let sim = &mut self.sidecar_at(index).sim;
         sim.engine.limits = limits;
         if let Some(definition) = definition {
@@ -373,11 +376,11 @@ impl World {
 
     /// Configures a sidecar, and starts its forwarder unless that was only suspended.
     pub(crate) fn start_sidecar(&mut self, index: usize) {
-        if self.has_backup || self.flags.confirm || self.local_routes.is_some() {
+        if self.has_backup || self.flags.backup.confirm || self.local_routes.is_some() {
             self.configure_sidecar(index);
         }
         let entries = self.forwarder_entries(index);
-        let after = self.has_backup.then_some(self.flags.fallback_after);
+        let after = self.has_backup.then_some(self.flags.backup.fallback_after);
         self.sidecar_at(index).daemon.start(after, entries);
     }
 

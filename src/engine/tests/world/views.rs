@@ -37,7 +37,7 @@ impl Views {
         };
         world.recorded = Some(vec![(START, Report::Configured)]);
         world.start();
-        if world.flags.confirm {
+        if world.flags.backup.confirm {
             world.confirm();
         }
         let tenants =
@@ -91,8 +91,8 @@ impl Views {
             history: Some(self.history.clone()),
             rules: self.rules.clone(),
             alertmanager_plans: paging.plans().cloned().collect(),
-            confirmations: world.flags.confirm.then(|| world.confirmer.states()),
-            paging: world.flags.confirm.then_some(paging),
+            confirmations: world.flags.backup.confirm.then(|| world.confirmer.states()),
+            paging: world.flags.backup.confirm.then_some(paging),
             has_failed_reload: false,
             drops: Vec::new(),
             last_push_at: None,
@@ -124,13 +124,13 @@ impl Views {
             until: world.sidecar.now + secs(1),
             pagers: paging.flags().pagers.clone(),
             scope: Scope {
-                paging: world.flags.confirm.then_some(paging),
+                paging: world.flags.backup.confirm.then_some(paging),
                 pending: world.sidecar.engine.live(world.sidecar.now).pending_hashes(),
                 ..Scope::default()
             },
             zone: Zone::named(None),
             rules: self.rules.clone(),
-            confirms: world.flags.confirm,
+            confirms: world.flags.backup.confirm,
             alertmanagers: Vec::new(),
             has_peers: false,
         };

@@ -17,7 +17,7 @@ pub(crate) use self::port::cluster_listen_address;
 pub(crate) use self::summary::Summary;
 pub(crate) use self::task::{ConfirmTask, state_reader};
 use crate::config::{Config, Coordinator};
-use crate::daemon::Options;
+use crate::flags::Options;
 
 /// They hide their log and their counters, or accept no pushes.
 pub(crate) const UNSUPPORTED: &str =
@@ -25,9 +25,9 @@ pub(crate) const UNSUPPORTED: &str =
 
 /// Rejects flags that cannot work with the configuration.
 pub(crate) fn subscribe(coordinator: &mut Coordinator, options: &Options) {
-    let is_enabled = options.confirm;
-    let is_followed = options.pagers.is_some();
-    let has_must_page = !options.must_page.is_empty();
+    let is_enabled = options.backup.confirm;
+    let is_followed = options.backup.pagers.is_some();
+    let has_must_page = !options.backup.must_page.is_empty();
     coordinator.subscribe(move |config: &Arc<Config>| {
         if is_followed && !is_enabled {
             return Err("--delivery.pagers needs --delivery.confirm".into());

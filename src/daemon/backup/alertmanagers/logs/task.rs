@@ -18,7 +18,8 @@ use super::{Summary, missed_pages};
 use crate::confirm::{ConfirmSettings, Confirmer, Decision, Question, Reading, UnknownReason};
 use crate::daemon::actor::mailbox::EngineHandle;
 use crate::daemon::backup::alertmanagers::Upstream;
-use crate::daemon::{Options, cluster};
+use crate::daemon::cluster;
+use crate::flags::Options;
 use crate::gossip::StateReader;
 use crate::model::{Destination, Timestamp};
 use crate::remote::alertmanager::{blocking, internal_error};
@@ -58,7 +59,7 @@ impl ConfirmTask {
         upstream: &Arc<Upstream>,
         registry: &Registry,
     ) -> anyhow::Result<Option<Self>> {
-        if !options.confirm {
+        if !options.backup.confirm {
             return Ok(None);
         }
 
@@ -68,11 +69,11 @@ impl ConfirmTask {
             upstream: Arc::clone(upstream),
             reader: Arc::new(reader),
             settings: ConfirmSettings {
-                fallback_after: options.fallback_after,
+                fallback_after: options.backup.fallback_after,
                 flags: options.paging_flags(),
             },
-            interval: options.confirm_interval,
-            storage: options.storage_path.clone(),
+            interval: options.backup.confirm_interval,
+            storage: options.storage.path.clone(),
             sources: BTreeMap::new(),
             metrics: Metrics::new(registry)?,
             summary: watch::Sender::default(),

@@ -279,7 +279,7 @@ fn a_firing_that_was_acknowledged_or_silenced_at_its_end_is_left_out() {
 #[test]
 fn a_misrouted_firing_is_told_with_its_route() {
     let mut world = broken(Vec::new());
-    world.flags.must_page = selectors("name=noise");
+    world.flags.backup.must_page = selectors("name=noise");
     world.start();
     miss(&mut world, &["noise"]);
     world.run(8);

@@ -251,7 +251,8 @@ fn the_backups_time_in_an_outage_follows_a_long_group_wait() {
 #[test]
 fn an_alert_is_not_called_dropped_before_forwarding_has_worked() {
     let mut world = World::with(&config("slack"), 1, |world| {
-        (world.flags.confirm, world.flags.pagers) = (true, "team/webhook".parse().ok());
+        (world.flags.backup.confirm, world.flags.backup.pagers) =
+            (true, "team/webhook".parse().ok());
         world.kill_alertmanagers();
     });
     world.poll_prometheus();

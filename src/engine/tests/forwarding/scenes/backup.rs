@@ -94,9 +94,9 @@ fn a_page_that_the_backup_is_retrying_survives_a_suspension() {
 #[test]
 fn an_event_waits_for_the_backup_without_confirmation() {
     let mut world = world(true, 1);
-    world.flags.confirm = false;
-    world.flags.pagers = None;
-    world.flags.fallback_after = secs(7 * MINUTE);
+    world.flags.backup.confirm = false;
+    world.flags.backup.pagers = None;
+    world.flags.backup.fallback_after = secs(7 * MINUTE);
     world.start();
     push_in_outage(&mut world);
     world.run(10);
@@ -207,8 +207,8 @@ fn an_event_whose_silence_ends_before_its_timeout_stays_pending_for_the_alertman
 #[test]
 fn a_rejected_event_waits_for_a_broken_backup_without_confirmation() {
     let mut world = world(true, 1);
-    world.flags.confirm = false;
-    world.flags.pagers = None;
+    world.flags.backup.confirm = false;
+    world.flags.backup.pagers = None;
     world.start();
     world.alertmanagers[0].rejects.insert("a", 400);
     world.sidecar.answers.insert("team".to_owned(), Answer::Refuse);

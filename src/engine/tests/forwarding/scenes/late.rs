@@ -177,7 +177,7 @@ fn the_polled_prometheus_is_late_although_it_lists_the_alertmanager() {
 fn a_late_or_silenced_firing_is_not_reported_as_lost() {
     for (is_silenced, outcome) in [(false, PageOutcome::Paged), (true, PageOutcome::NoPageDue)] {
         let mut world = world(false, 1);
-        world.flags.confirm = true;
+        world.flags.backup.confirm = true;
         world.start();
         if is_silenced {
             world.silence("job", 10 * MINUTE);
@@ -196,7 +196,7 @@ fn a_late_or_silenced_firing_is_not_reported_as_lost() {
 /// A forwarder that sees its pagers, with a history.
 fn watched_world() -> (World, Views) {
     let mut world = world(false, 1);
-    world.flags.confirm = true;
+    world.flags.backup.confirm = true;
     world.start_without_data();
     let views = Views::attach(&mut world);
     (world, views)
@@ -245,7 +245,7 @@ fn a_page_that_was_on_time_is_not_late_because_it_was_sent_again() {
 #[test]
 fn a_late_page_that_the_pager_rejects_is_missed_unless_its_own_entry_silences_it() {
     let mut world = world(false, 1);
-    world.flags.confirm = true;
+    world.flags.backup.confirm = true;
     world.silence("job", 10 * MINUTE);
     let mut other = world.alertmanagers[0].definition();
     other.receivers[0].name = "second".into();
@@ -267,7 +267,7 @@ fn a_late_page_that_the_pager_rejects_is_missed_unless_its_own_entry_silences_it
 #[test]
 fn a_read_that_began_before_a_silenced_firing_was_skipped_does_not_make_it_lost() {
     let mut world = world(false, 1);
-    world.flags.confirm = true;
+    world.flags.backup.confirm = true;
     world.start();
     world.silence("job", 10 * MINUTE);
     fire_during_outage(&mut world, 2 * MINUTE);

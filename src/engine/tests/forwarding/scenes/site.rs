@@ -24,8 +24,8 @@ pub(super) fn definition() -> PlanDefinition {
 pub(super) fn world(has_backup: bool, replicas: u32) -> World {
     World::with(&definition(), replicas, |world| {
         world.has_backup = has_backup;
-        world.flags.confirm = has_backup;
-        world.flags.pagers = Some("webhook".parse().unwrap());
+        world.flags.backup.confirm = has_backup;
+        world.flags.backup.pagers = Some("webhook".parse().unwrap());
         world.backup = plan(vec![root(&["alertname"])]);
         world.backup.routes[0].group_interval = Some(secs(MINUTE));
         for alertmanager in &mut world.alertmanagers {

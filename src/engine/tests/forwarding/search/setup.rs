@@ -204,8 +204,8 @@ impl Setup {
         }
         world.has_backup = matches!(self.own, Own::Backup | Own::Both);
         if world.has_backup || self.names_pagers {
-            world.flags.confirm = true;
-            world.flags.pagers = Some("team/webhook".parse().unwrap());
+            world.flags.backup.confirm = true;
+            world.flags.backup.pagers = Some("team/webhook".parse().unwrap());
         }
         if world.has_backup {
             world.backup = plan(vec![root(&["name"])]);

@@ -70,11 +70,11 @@ fn set_variant(world: &mut World, deployment: Deployment, variant: u8) {
 }
 
 fn configure(world: &mut World, deployment: Deployment) {
-    world.flags.fallback_after = FALLBACK_AFTER;
+    world.flags.backup.fallback_after = FALLBACK_AFTER;
     world.flags.cluster.peer_timeout = PEER_TIMEOUT;
     world.timeout = secs(3);
     if deployment.has_trigger {
-        world.flags.fallback_on = selectors(&format!("name={}", NAMES[TRIGGER]));
+        world.flags.backup.fallback_on = selectors(&format!("name={}", NAMES[TRIGGER]));
     }
     if deployment.alertmanagers == Alertmanagers::TwoEntries {
         world.alertmanagers[1].destination.set = [2; 16];

@@ -12,8 +12,9 @@ use tocsin::api::v1::operations;
 use tocsin::api::v2::push_api::PushApi;
 use tocsin::api::v2::{alerts, groups, receivers, silences};
 use tocsin::config::AlertmanagerFile;
-use tocsin::daemon::{Options, PushOutcome, load_templates};
+use tocsin::daemon::{PushOutcome, load_templates};
 use tocsin::engine::{Cluster, DeliveryInput, Engine, Input, Plan, PlanDefinition};
+use tocsin::flags::Options;
 use tocsin::model::{Timestamp, decode_alerts, decode_silence};
 use tocsin::notify::{Metrics, NotifyContext, Runner, build_receiver_integrations};
 use tocsin::template::Zone;
@@ -34,7 +35,7 @@ fn parse(config: &str, options: &Options) -> Result<Arc<AlertmanagerFile>, Strin
     let file = AlertmanagerFile::parse(
         Path::new("alertmanager.yml"),
         config,
-        options.features.matcher_mode,
+        options.config.features.matcher_mode,
     );
     file.map(Arc::new).map_err(|error| error.to_string())
 }
@@ -47,7 +48,9 @@ impl Instance {
         let options = Options::from_arg_matches(&flags).expect("valid flags");
         let mut instance = Self {
             engine: Engine::new(options.store()),
-            runner: Runner::new(Arc::new(Metrics::new(options.features.series).expect("metrics"))),
+            runner: Runner::new(Arc::new(
+                Metrics::new(options.config.features.series).expect("metrics"),
+            )),
             file: parse(config, &options).expect("a valid configuration"),
             options,
             cluster,
@@ -117,7 +120,7 @@ impl Instance {
     ) -> Response {
         let (path, query) =
             uri.split_once('?').map_or((uri, None), |(path, query)| (path, Some(query)));
-        let mode = self.options.features.matcher_mode;
+        let mode = self.options.config.features.matcher_mode;
         let file = Arc::clone(&self.file);
         let view = || self.engine.delivery().view().expect("a plan");
         match route(method, path) {
@@ -164,7 +167,7 @@ impl Instance {
             match alert.validate(
                 now,
                 self.file.global.resolve_timeout,
-                self.options.features.matcher_mode,
+                self.options.config.features.matcher_mode,
             ) {
                 Ok(alert) => alerts.push(alert),
                 Err(error) => invalid.push(error.to_string()),

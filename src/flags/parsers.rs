@@ -1,6 +1,7 @@
 //! Parses the values of the server's flags that need more than `FromStr`.
 
 use std::fmt::Display;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::TypedValueParser;
@@ -177,6 +178,18 @@ pub(super) fn parse_trigger(text: &str) -> Result<Matchers, String> {
         ));
     }
     Ok(matchers)
+}
+
+pub(crate) const MAX_NAME_BYTES: usize = 128;
+
+/// Validates `--delivery.fallback-name`.
+pub(crate) fn parse_fallback_name(text: &str) -> Result<Arc<str>, String> {
+    if text.is_empty() || text.len() > MAX_NAME_BYTES || text.chars().any(char::is_control) {
+        return Err(format!(
+            "expected a name of 1 to {MAX_NAME_BYTES} bytes without control characters"
+        ));
+    }
+    Ok(Arc::from(text))
 }
 
 pub(super) fn parse_mode(text: &str) -> Result<u32, String> {

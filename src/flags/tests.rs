@@ -49,13 +49,16 @@ fn paths_are_relative_to_the_file_and_the_command_line_wins() {
     let options = site.options(&["--alerts.max=2", "--alerts.dead-mans-switch=B"]).unwrap();
 
     assert_eq!(
-        options.config_files,
+        options.config.files,
         [site.path("a.yml"), site.path("tocsin.yml"), "/b.yml".into()]
     );
-    assert_eq!(options.storage_path, site.path("data"));
-    assert_eq!(options.listen_addresses, [crate::net::ListenAddress::Unix(site.path("run/s"))]);
-    assert_eq!((options.socket_mode, options.history, options.alerts_max), (0o600, false, 2));
-    assert_eq!(options.dead_mans_switches, ["A", "B"]);
+    assert_eq!(options.storage.path, site.path("data"));
+    assert_eq!(options.web.listen_addresses, [ListenAddress::Unix(site.path("run/s"))]);
+    assert_eq!(
+        (options.web.socket_mode, options.storage.history, options.alerts.max),
+        (0o600, false, 2)
+    );
+    assert_eq!(options.alerts.dead_mans_switches, ["A", "B"]);
     assert_eq!(options.sources.overridden, ["alerts.max"]);
 }
 
@@ -63,7 +66,7 @@ fn paths_are_relative_to_the_file_and_the_command_line_wins() {
 fn a_flag_may_need_one_from_the_other_place() {
     let credentials = ["--prometheus.http.config.file=http.yml"];
     let options = Site::new("flags: {prometheus.url: 'localhost:9090'}").options(&credentials);
-    assert!(options.unwrap().confirm);
+    assert!(options.unwrap().backup.confirm);
     let error = Site::new("flags:").options(&credentials).unwrap_err();
     assert!(format!("{error:#}").ends_with("needs --prometheus.url"), "{error:#}");
 }
@@ -146,7 +149,7 @@ fn variables_are_expanded_on_request() {
 fn only_one_file_has_flags() {
     let site = Site::new("flags:");
     let file = |name| [format!("--config.file={}", site.path(name).display())];
-    assert_eq!(site.options(&file("./tocsin.yml")).unwrap().config_files.len(), 1);
+    assert_eq!(site.options(&file("./tocsin.yml")).unwrap().config.files.len(), 1);
 
     std::fs::write(site.path("other.yml"), "flags:").unwrap();
     let error = site.options(&file("other.yml")).unwrap_err().to_string();
@@ -226,7 +229,7 @@ fn the_file_and_the_command_line_give_the_same_options() {
         std::fs::write(site.path("tocsin.yml"), "flags:").unwrap();
         let [in_file, given] = [in_file, site.options(&arguments)].map(|options| {
             let options = options.ok()?;
-            let secret = options.heartbeat_url.as_ref().map(|url| url.expose().to_owned());
+            let secret = options.heartbeat.url.as_ref().map(|url| url.expose().to_owned());
             let requests = options.sources.requests();
             Some(format!(
                 "{:?} {secret:?} {requests:?}",
