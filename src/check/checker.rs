@@ -16,7 +16,7 @@ use super::receivers::{Receivers, Versions};
 use super::senders::SeenSenders;
 use super::verdict::{Finding, LastPage, Link, LinkId, Pager, Sender, Verdict, integration_name};
 use super::watched::Watched;
-use super::{failing, flags, lapse, path, setup};
+use super::{failing, flags, paging_failures, path, setup};
 use crate::flags::Options;
 
 /// `check.json` in the data directory: what outlives a restart. This is a stored format.
@@ -60,7 +60,7 @@ impl Checker {
             self.evidence.pagers.update(summary, &facts.paging, facts.now);
         }
         let misses = self.evidence.missed.update(facts, &self.evidence.pagers);
-        // Confirmation needs the tally.
+        // Confirmation needs the coverage's summary of the rules.
         let coverage = self.coverage(facts);
         let flag = self.options.backup.pagers.as_ref();
         let watched = Watched::new(&facts.paging, flag).beside_local(flag, facts.local_routes());
@@ -84,8 +84,8 @@ impl Checker {
             (LinkId::Heartbeat, "Heartbeat", observed.heartbeat.clone()),
         ];
         let links = links.into_iter().filter_map(|(id, name, found)| Link::new(id, name, found));
-        let lapse = lapse::sentence(&facts.lapses);
-        let promise = match &lapse {
+        let paging_failure = paging_failures::sentence(&facts.paging_failures);
+        let promise = match &paging_failure {
             Some(sentence) => sentence,
             None if facts.backup().is_some() => "If Alertmanager does not page, tocsin does.",
             None if facts.prepared.config.forwards() => {
@@ -105,7 +105,8 @@ impl Checker {
             verdict.unmatched_pagers = watched.unmatched_items;
         }
 
-        let verdict = Verdict { lapse, pagers, last_page: self.last_page(facts), ..verdict };
+        let verdict =
+            Verdict { paging_failure, pagers, last_page: self.last_page(facts), ..verdict };
         path::with_views(verdict, facts)
     }
 
@@ -126,7 +127,7 @@ impl Checker {
             return Vec::new();
         }
         let none = HashSet::new();
-        let required = self.coverage.as_ref().map_or(&none, |it| &it.tally.required_routes);
+        let required = self.coverage.as_ref().map_or(&none, |it| &it.summary.required_routes);
         let mut findings = self.confirmation.findings(facts, &self.options, required);
         findings.extend(self.evidence.pagers.long_mutes(facts.now));
         findings

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::facts::Facts;
 use super::failing;
-use super::fate::is_timed;
+use super::protection::is_timed;
 use super::routes::{always_shares_alerts, describe};
 use super::verdict::{Finding, list};
 use crate::confirm::{NoLog, normal_deadline};

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use super::answers::{Kind, Level, Mutes, Problem, Problems, Router, RoutingError, RuleOutcome};
 use super::common;
 use super::facts::{Facts, Rules};
-use super::fate::{Fate, Judge, is_timed};
+use super::protection::{Judge, Protection, is_timed};
 use super::routes::{Class, cases, describe};
-use super::tally::Tally;
+use super::rule_summary::RuleSummary;
 use super::verdict::{Finding, PartId, Risk, Subject, count, list};
 use crate::config::Config;
 use crate::engine::{PROTECTION_LOST, Pagers, Paging, Plan, RULE_ENGINE_SILENT};
@@ -29,17 +29,17 @@ pub(super) struct RuleCoverage {
     backup: Arc<Plan>,
     rules_version: Option<u64>,
     mutes: Mutes,
-    pub(super) tally: Tally,
+    pub(super) summary: RuleSummary,
     /// The findings that do not depend on what is firing.
     standing: Vec<Finding>,
     /// The problems that the audit would report for the rules.
     problems: Problems,
     /// Of the alerts that were firing at the last check.
-    fates: HashMap<LabelSet, AlertResult>,
+    results: HashMap<LabelSet, AlertResult>,
 }
 
 struct AlertResult {
-    fate: Fate,
+    protection: Protection,
     error: Option<RoutingError>,
     /// The dead man's switch that keeps it from paging.
     inhibitor: Option<String>,
@@ -71,10 +71,10 @@ impl RuleCoverage {
             backup: Arc::clone(backup),
             rules_version,
             mutes,
-            tally: Tally::default(),
+            summary: RuleSummary::default(),
             standing: selectors.iter().filter_map(|it| gap(judge, it)).collect(),
             problems: Problems::default(),
-            fates: HashMap::new(),
+            results: HashMap::new(),
         };
         if let Some((_, rules)) = facts.rules.known() {
             coverage.examine_rules(rules, &facts.prepared.config, relabels);
@@ -84,7 +84,8 @@ impl RuleCoverage {
 
     fn examine_rules(&mut self, rules: &[Rule], config: &Config, relabels: bool) {
         let paging = &*self.paging;
-        self.tally = Tally::new(Judge { paging, backup: &self.backup }, rules, config, relabels);
+        self.summary =
+            RuleSummary::new(Judge { paging, backup: &self.backup }, rules, config, relabels);
 
         let file = config.prometheus.as_deref();
         let (router, relabeling) = (Router::new(paging, file, None), file.filter(|_| relabels));
@@ -98,22 +99,22 @@ impl RuleCoverage {
                 problems.check_mutes(&self.mutes, paging, &rule.name, &labels.known);
             }
         }
-        for (name, error) in &self.tally.failing {
+        for (name, error) in &self.summary.failing {
             problems.add_failing_rule(name, error);
         }
 
         self.standing.extend(common::unmatched_selectors(paging, rules, relabeling));
-        self.standing.extend(rule_findings(&self.tally, paging));
+        self.standing.extend(rule_findings(&self.summary, paging));
     }
 
     /// Adds the firing alerts to the results for the rules.
     fn alert_findings(&mut self, facts: &Facts) -> Vec<Finding> {
         let judge = Judge { paging: &self.paging, backup: &self.backup };
         let router = LazyCell::new(|| Router::new(judge.paging, None, None));
-        let mut old = std::mem::take(&mut self.fates);
+        let mut old = std::mem::take(&mut self.results);
         let mut problems = self.problems.clone();
         let mut unprotected =
-            BTreeSet::from_iter(self.tally.unprotected.iter().map(String::as_str));
+            BTreeSet::from_iter(self.summary.unprotected.iter().map(String::as_str));
 
         for labels in &facts.firing {
             let name = labels.get("alertname").unwrap_or("an unnamed alert");
@@ -121,13 +122,13 @@ impl RuleCoverage {
                 let inhibitor = self.mutes.inhibitor_of_alert(judge.paging, labels);
                 let inhibitor = inhibitor.filter(|_| judge.paging.of(labels).may_page());
                 AlertResult {
-                    fate: judge.fate(labels),
+                    protection: judge.protection(labels),
                     error: router.alert_error(labels),
                     inhibitor: inhibitor.map(str::to_owned),
                 }
             });
 
-            if result.fate == Fate::Unprotected {
+            if result.protection == Protection::Unprotected {
                 unprotected.insert(name);
             }
             if !OWN_ALERTS.contains(&name) {
@@ -138,7 +139,7 @@ impl RuleCoverage {
                     problems.add_inhibited(name, switch);
                 }
             }
-            self.fates.insert(labels.clone(), result);
+            self.results.insert(labels.clone(), result);
         }
 
         let mut findings = Vec::from_iter(unprotected_finding(&unprotected, judge.paging));
@@ -151,7 +152,7 @@ impl RuleCoverage {
         let judge = Judge { paging: &self.paging, backup: &self.backup };
         findings.extend(self.standing.iter().cloned());
 
-        if judge.in_backup(&facts.silent) == Fate::Unprotected {
+        if judge.in_backup(&facts.silent) == Protection::Unprotected {
             let alert = format_label_set(&facts.silent);
             findings.push(Finding::failed(
                 format!(
@@ -193,7 +194,7 @@ pub(super) fn discarded_own_alert(facts: &Facts) -> Option<Finding> {
     // Routes that lead to no integration at all already fail the check.
     let routes = facts.prepared.plan.as_ref().filter(|_| !facts.integrations.is_empty())?;
     let judge = Judge { paging: &facts.paging, backup: routes };
-    (judge.in_backup(&facts.silent) == Fate::Unprotected).then(|| {
+    (judge.in_backup(&facts.silent) == Protection::Unprotected).then(|| {
         Finding::warning(
             format!("no route leads {} to an integration", format_label_set(&facts.silent)),
             &format!(
@@ -224,7 +225,7 @@ fn gap(judge: Judge<'_>, selector: &Matchers) -> Option<Finding> {
     let (plan, cases) = (judge.backup, cases(selector));
     let find_miss = |is_wanted: &dyn Fn(usize) -> bool| {
         let class = |known| Class { known, assumed: selector.as_slice() };
-        cases.iter().find_map(|known| class(known).reach(plan, is_wanted).miss)
+        cases.iter().find_map(|known| class(known).possible_routes(plan, is_wanted).miss)
     };
     let Some(miss) = find_miss(&|route| judge.notifies(route)) else {
         find_miss(&|route| judge.notifies(route) && !is_timed(plan, route))?;
@@ -242,29 +243,30 @@ fn gap(judge: Judge<'_>, selector: &Matchers) -> Option<Finding> {
     ))
 }
 
-fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
-    let mut findings = Vec::from_iter(misrouted_finding(tally, paging));
-    if tally.users.protected > 0 && tally.users.working == 0 {
+fn rule_findings(summary: &RuleSummary, paging: &Paging) -> Vec<Finding> {
+    let mut findings = Vec::from_iter(misrouted_finding(summary, paging));
+    if summary.users.protected > 0 && summary.users.working == 0 {
         let finding = Finding::failed("Prometheus cannot evaluate any rule that pages", "");
         findings.push(finding.about(Subject::Part(PartId::Senders)));
     }
-    findings.extend(evidence_finding(tally));
+    findings.extend(evidence_finding(summary));
 
     let warning = |names: &BTreeSet<String>, what: &str, fix: &str| {
         (!names.is_empty())
             .then(|| Finding::warning(format!("{what} {}", list(names.clone())), fix))
     };
     let doubtful = "depending on their series' labels, the backup may not be paged for";
-    findings
-        .extend(warning(&tally.doubtful, doubtful, ROOT_FIX).map(|it| it.risking(Risk::NoBackup)));
-    findings.extend(warning(&tally.timed, "the backup's time intervals can mute", ""));
+    findings.extend(
+        warning(&summary.doubtful, doubtful, ROOT_FIX).map(|it| it.risking(Risk::NoBackup)),
+    );
+    findings.extend(warning(&summary.timed, "the backup's time intervals can mute", ""));
     findings.extend(warning(
-        &tally.dropped,
+        &summary.dropped,
         "Prometheus's alert_relabel_configs drop",
         "Correct them, unless these alerts should reach no one.",
     ));
     let miscased = warning(
-        &tally.miscased,
+        &summary.miscased,
         "only a label value's case keeps these from paging:",
         "Write it as in --delivery.must-page.",
     );
@@ -272,12 +274,12 @@ fn rule_findings(tally: &Tally, paging: &Paging) -> Vec<Finding> {
 
     if !paging.flags().pagers.are_followed() {
         let fix = "Name your pagers with --delivery.pagers, such as pagerduty.";
-        findings.extend(warning(&tally.chats, "chat counts as a pager:", fix));
+        findings.extend(warning(&summary.chats, "chat counts as a pager:", fix));
         let needless = "an outage would page for rules that Alertmanager discards:";
-        findings.extend(warning(&tally.needless, needless, fix));
+        findings.extend(warning(&summary.needless, needless, fix));
     }
 
-    let Tally { rules, paging: pages, undetermined, .. } = *tally;
+    let RuleSummary { rules, paging: pages, undetermined, .. } = *summary;
     findings.push(Finding::ok(match (pages, undetermined) {
         (_, 0) => format!("{pages} of {rules} rules page"),
         (0, _) => {
@@ -298,12 +300,14 @@ fn misrouted_fix(paging: &Paging) -> String {
     format!("{fix} If one feeds a dead man's switch, name it in --alerts.dead-mans-switch.")
 }
 
-fn misrouted_finding(tally: &Tally, paging: &Paging) -> Option<Finding> {
+fn misrouted_finding(summary: &RuleSummary, paging: &Paging) -> Option<Finding> {
     // A flag that matches nothing is the cause, and has its own finding.
-    (tally.users.must_page > 0 && tally.users.routed == 0 && !paging.matches_nothing()).then(|| {
-        Finding::failed("no must-page rule reaches a pager", &misrouted_fix(paging))
-            .about(Subject::Part(PartId::Pagers))
-    })
+    (summary.users.must_page > 0 && summary.users.routed == 0 && !paging.matches_nothing()).then(
+        || {
+            Finding::failed("no must-page rule reaches a pager", &misrouted_fix(paging))
+                .about(Subject::Part(PartId::Pagers))
+        },
+    )
 }
 
 /// They are only warnings here, because the other rules are still protected.
@@ -342,12 +346,12 @@ fn risk(problem: &Problem, lost: &BTreeSet<String>) -> Option<Risk> {
 }
 
 /// Asks for at least one rule that the backup would page for.
-fn evidence_finding(tally: &Tally) -> Option<Finding> {
-    let users = &tally.users;
+fn evidence_finding(summary: &RuleSummary) -> Option<Finding> {
+    let users = &summary.users;
     if users.protected > 0 {
         return None;
     }
-    if tally.rules == 0 {
+    if summary.rules == 0 {
         return Some(common::no_rules().about(Subject::Part(PartId::Senders)));
     }
     if !users.undetermined.is_empty() {

@@ -49,7 +49,7 @@ pub(super) struct Facts {
     pub(super) silences: Vec<Arc<Silence>>,
     /// The labels that `RuleEngineSilent` would have.
     pub(super) silent: LabelSet,
-    pub(super) lapses: Vec<(Arc<Alert>, Arc<FiringFacts>)>,
+    pub(super) paging_failures: Vec<(Arc<Alert>, Arc<FiringFacts>)>,
     /// The Missed firings that nothing has taken over.
     pub(super) misses: Vec<UntoldMiss>,
     pub(super) observed: Observed,
@@ -187,7 +187,8 @@ impl Facts {
         };
 
         let confirmation = daemon.confirmation();
-        let lapses = daemon.engine.read(|state| state.engine.lapses(state.now)).await?;
+        let paging_failures =
+            daemon.engine.read(|state| state.engine.paging_failures(state.now)).await?;
         let misses = daemon.engine.read(|state| state.engine.untold_misses(state.now)).await?;
         let view = daemon.engine.delivery().await.filter(|_| is_backup);
         let silences = view.iter().flat_map(|view| view.silences().iter());
@@ -207,7 +208,7 @@ impl Facts {
             firing,
             silences,
             silent,
-            lapses,
+            paging_failures,
             misses,
             observed,
             traffic,

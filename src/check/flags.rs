@@ -45,7 +45,7 @@ fn selector_mistake(selector: &Matchers) -> Option<String> {
         return Some(mistake.to_string());
     }
     let is_stray = |it: &&SilenceMatcher| it.name.contains(QUOTES) || has_stray_quote(&it.value);
-    matchers.iter().find(is_stray).map(|matcher| kept_quotes(&matcher.to_string()))
+    matchers.iter().find(is_stray).map(|matcher| stray_quotes_message(&matcher.to_string()))
 }
 
 /// Returns true for quotes around a value, and for a single one at either end.
@@ -54,7 +54,7 @@ fn has_stray_quote(value: &str) -> bool {
     (value.starts_with(QUOTES) || value.ends_with(QUOTES)) && !has_inner_quote
 }
 
-fn kept_quotes(value: &str) -> String {
+fn stray_quotes_message(value: &str) -> String {
     format!("{value} compares the quotes too, because no shell removed them; leave them out")
 }
 

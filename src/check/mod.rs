@@ -13,26 +13,26 @@ mod coverage;
 mod drill;
 mod facts;
 mod failing;
-mod fate;
 mod flags;
 mod heartbeat;
-mod lapse;
 mod missed;
 mod pagers;
+mod paging_failures;
 mod path;
+mod protection;
 mod protection_lost;
 mod pushes;
 mod receivers;
 mod reloads;
 mod routes;
 mod rule_engine;
+mod rule_summary;
 mod senders;
 mod settings;
 mod setup;
 #[cfg(test)]
 mod simulated;
 mod storage;
-mod tally;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -45,7 +45,7 @@ pub(crate) use self::answers::{
 };
 pub(crate) use self::common::RECEIVER_NAMES;
 pub use self::drill::{DrillError, DrillResult};
-pub(crate) use self::fate::RuleJudge;
+pub(crate) use self::protection::RuleJudge;
 pub(crate) use self::pushes::logins::LocalSender;
 pub(crate) use self::pushes::tenants::Tenant;
 #[cfg(test)]

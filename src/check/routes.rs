@@ -16,7 +16,7 @@ pub(super) struct Class<'a> {
 
 /// Where the alerts of a class may end.
 #[derive(Debug, Default)]
-pub(super) struct Reach {
+pub(super) struct PossibleRoutes {
     /// Every route that one of them may match.
     pub(super) routes: BTreeSet<usize>,
     /// If one of them may match no wanted route: a route that it matches instead.
@@ -42,13 +42,17 @@ impl<'a> Class<'a> {
         result
     }
 
-    pub(super) fn reach(self, plan: &Plan, is_wanted: &dyn Fn(usize) -> bool) -> Reach {
+    pub(super) fn possible_routes(
+        self,
+        plan: &Plan,
+        is_wanted: &dyn Fn(usize) -> bool,
+    ) -> PossibleRoutes {
         let mut routes = BTreeSet::new();
         let miss = self.search(plan, 0, is_wanted, &mut routes);
-        Reach { routes, miss }
+        PossibleRoutes { routes, miss }
     }
 
-    /// Follows every branch that an alert at this route may take. Returns [`Reach::miss`].
+    /// Follows every branch that an alert at this route may take. Returns [`PossibleRoutes::miss`].
     fn search(
         self,
         plan: &Plan,
@@ -168,7 +172,10 @@ mod tests {
         let selector = MatcherMode::default().parse_list(selector).unwrap().value;
         cases(&selector).iter().all(|known| {
             let class = Class { known, assumed: selector.as_slice() };
-            class.reach(&plan, &|route| plan.integrations_of(route).next().is_some()).miss.is_none()
+            class
+                .possible_routes(&plan, &|route| plan.integrations_of(route).next().is_some())
+                .miss
+                .is_none()
         })
     }
 

@@ -308,8 +308,8 @@ fn log_changes(previous: Option<&Verdict>, verdict: &Verdict) {
         tracing::warn!(component = "check", reason = verdict.summary, "Not protected");
     }
 
-    if verdict.lapse.as_ref() != previous.and_then(|it| it.lapse.as_ref()) {
-        match &verdict.lapse {
+    if verdict.paging_failure.as_ref() != previous.and_then(|it| it.paging_failure.as_ref()) {
+        match &verdict.paging_failure {
             Some(status) => tracing::warn!(
                 component = "check",
                 status,

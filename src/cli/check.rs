@@ -245,7 +245,7 @@ fn render(verdict: &Verdict, is_forwarding_only: bool) -> String {
     lines.iter().map(|line| printable_line(line) + "\n").collect()
 }
 
-/// They repeat neither an outage's errors nor a lapse that a link states.
+/// They repeat neither an outage's errors nor a paging failure that a link states.
 fn headlines(verdict: &Verdict, is_forwarding_only: bool) -> Vec<String> {
     let outage = verdict.printed.outage.as_ref();
     let forwarding = match outage {
@@ -260,19 +260,19 @@ fn headlines(verdict: &Verdict, is_forwarding_only: bool) -> Vec<String> {
     if verdict.only_forwards() {
         brief.forwarding = Some(forwarding);
         // The links show a failing pager. A page that is still being retried is not missed yet.
-        brief.lapse.take_if(|_| verdict.passes());
+        brief.paging_failure.take_if(|_| verdict.passes());
     } else if let Some(outage) = outage {
         brief.summary.clone_from(outage);
     }
 
-    let Some(lapse) = &verdict.lapse else { return brief.headlines() };
-    let is_stated = verdict.printed.states_lapse;
+    let Some(paging_failure) = &verdict.paging_failure else { return brief.headlines() };
+    let is_stated = verdict.printed.states_paging_failure;
     if is_stated && verdict.links_pass() {
         return brief.headlines().into_iter().take(1).collect();
     }
     if !is_stated && !verdict.links_pass() {
         // Who is being paged matters most. The links give the reason for a failed check.
-        brief.summary.clone_from(lapse);
+        brief.summary.clone_from(paging_failure);
     }
     brief.headlines()
 }
@@ -346,8 +346,8 @@ mod tests {
         let escaped = r"Disk ✓ Storage \u001b[2J";
         let protected = verdict(name, &[("ok", "fine")]);
         let failed = verdict(name, &[("failed", "down")]);
-        let lapsed = Verdict { protected: false, lapse: Some(name.to_owned()), ..failed };
-        for verdict in [protected, lapsed] {
+        let failing = Verdict { protected: false, paging_failure: Some(name.to_owned()), ..failed };
+        for verdict in [protected, failing] {
             assert!(render(&verdict, false).lines().next().unwrap().ends_with(escaped));
             assert!(verdict.lines()[0].ends_with(escaped));
         }

@@ -151,14 +151,14 @@ impl LogEvidence {
         excess: Duration,
     ) {
         let Some(newest) = &mut self.newest else { return };
-        let has_kept_firing = earliest_start <= newest.at;
+        let has_fired_throughout = earliest_start <= newest.at;
 
         // Suppose that the deadline is 7m30s, and this replica paused for 9m. A replica that fired
         // again 1m30s sooner had no long pause. That excuses only the last pause, so it does not count
         // if an earlier one outdated the entry, as it must have if the last one has no excess.
         let has_fired_sooner =
             !self.was_outdated && !excess.is_zero() && earliest_start + excess <= own_start;
-        if newest.kind == MentionKind::Outdated && (has_kept_firing || has_fired_sooner) {
+        if newest.kind == MentionKind::Outdated && (has_fired_throughout || has_fired_sooner) {
             newest.kind = MentionKind::Earlier;
         }
     }

@@ -9,7 +9,7 @@ use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
 use super::routing::plan::Plan;
 use super::store::alerts::{Capacity, HashedAlert, Origin, StoredAlert};
-use super::store::ends::{Grace, Reach};
+use super::store::ends::{Grace, GraceScope};
 use super::store::eviction::Exhausted;
 use super::store::inhibitor_grace::FiringTargets;
 use super::store::origin::{Origins, lacks_start};
@@ -160,21 +160,21 @@ impl Engine {
             return;
         }
 
-        let mut reach = match plan {
-            _ if is_only_path || self.limits.timeout_grace.is_some() => Reach::Everyone,
-            Some(plan) if plan.has_second_root() => Reach::SecondRoot,
-            _ => Reach::Routes,
+        let mut scope = match plan {
+            _ if is_only_path || self.limits.timeout_grace.is_some() => GraceScope::Everyone,
+            Some(plan) if plan.has_second_root() => GraceScope::SecondRoot,
+            _ => GraceScope::Routes,
         };
         if new.alert.is_resolved_at(new.alert.updated_at) {
             let Some(firing) = self.extended_firing(&new.alert) else { return };
             // It may be a real resolve, which must not reopen an incident that has timed out.
-            if reach == Reach::Everyone
+            if scope == GraceScope::Everyone
                 && !firing.fires(Audience::Alertmanagers, new.alert.updated_at)
             {
-                (reach, new.is_only_path) = (Reach::Routes, false);
+                (scope, new.is_only_path) = (GraceScope::Routes, false);
             }
         }
-        new.grace = Grace { reach, ..Grace::NONE }.with_length(grace);
+        new.grace = Grace { scope, ..Grace::NONE }.with_length(grace);
     }
 
     /// The firing whose end an expired push moves forward. That is a resend that has waited in its

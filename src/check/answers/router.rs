@@ -7,7 +7,7 @@ use super::answer::{Level, OtherReceiver, Receiver, RoutingProblem, RuleAnswer, 
 use super::problems::Problems;
 use super::routed::Routed;
 use super::tree::Tree;
-use crate::check::fate::{RuleJudge, Spread};
+use crate::check::protection::{RuleJudge, Spread};
 use crate::check::routes::describe;
 use crate::check::verdict::list;
 use crate::config::PrometheusConfig;

@@ -46,7 +46,7 @@ impl<'a> Tree<'a> {
 
     /// The routes at which an alert with at least the `known` labels may end.
     pub(super) fn possible_routes(&self, known: &LabelSet) -> impl Iterator<Item = usize> {
-        let routes = Class::of(known).reach(self.plan, &|_| true).routes;
+        let routes = Class::of(known).possible_routes(self.plan, &|_| true).routes;
         routes.into_iter().filter(|route| !self.unreachable().contains(route))
     }
 
@@ -92,7 +92,9 @@ fn ends_of_alerts_for(plan: &Plan, route: usize) -> BTreeSet<usize> {
     let path: Matchers = plan.matchers_to(route).cloned().collect();
     let mut ends = BTreeSet::new();
     for known in &cases(&path) {
-        ends.extend(Class { known, assumed: path.as_slice() }.reach(plan, &|_| true).routes);
+        ends.extend(
+            Class { known, assumed: path.as_slice() }.possible_routes(plan, &|_| true).routes,
+        );
     }
     ends
 }

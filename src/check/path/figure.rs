@@ -75,7 +75,8 @@ fn pagers(worst: &PartFinding, failing: usize, all: usize) -> Option<String> {
 }
 
 fn receivers(worst: &PartFinding, failing: usize, facts: &Facts) -> Option<String> {
-    let paged = facts.lapses.iter().filter(|(_, it)| matches!(it.backup, AtBackup::Paged(..)));
+    let paged =
+        facts.paging_failures.iter().filter(|(_, it)| matches!(it.backup, AtBackup::Paged(..)));
     let paged = paged.count();
     match (worst.status, &worst.link) {
         _ if failing > 0 => share_failing(failing, facts.integrations.len()),

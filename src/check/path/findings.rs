@@ -30,7 +30,7 @@ pub(super) fn by_part(
 }
 
 impl PartFinding {
-    /// A lapse has no link. It only warns, but who is being paged matters as much as a failure.
+    /// A finding about unpaged alerts has no link. It only warns, but who is being paged matters as much as a failure.
     pub(super) fn urgency(&self) -> LinkStatus {
         if self.link.is_none() { LinkStatus::Failed } else { self.status }
     }
@@ -53,7 +53,7 @@ impl PartFinding {
             fix: finding.fix.clone(),
             member,
             entry,
-            link: (!matches!(finding.subject, Subject::Lapse)).then(|| link.id.clone()),
+            link: (!matches!(finding.subject, Subject::PagingFailure)).then(|| link.id.clone()),
             is_problem: finding.status != LinkStatus::Ok && !is_idle,
             repeats_table: matches!(finding.subject, Subject::WorkingMembers),
         }

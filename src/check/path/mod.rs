@@ -109,7 +109,7 @@ fn headline(verdict: &Verdict, facts: &Facts, worst: Option<&Part>) -> (&'static
         ("Not protected", LinkStatus::Failed)
     } else if !verdict.protected {
         (if verdict.forwards() { "Both paths work" } else { "Receivers work" }, passing)
-    } else if has_failed || verdict.lapse.is_some() {
+    } else if has_failed || verdict.paging_failure.is_some() {
         ("Protected by backup", passing)
     } else {
         ("Protected", passing)

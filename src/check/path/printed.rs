@@ -22,8 +22,9 @@ impl Printed {
         }
 
         let mut findings = links.iter().flat_map(|link| &link.findings);
-        let states_lapse = findings.any(|finding| matches!(finding.subject, Subject::Lapse));
-        Self { links, notes, outage: outage(path, facts), states_lapse }
+        let states_paging_failure =
+            findings.any(|finding| matches!(finding.subject, Subject::PagingFailure));
+        Self { links, notes, outage: outage(path, facts), states_paging_failure }
     }
 }
 

@@ -24,16 +24,17 @@ impl Shown {
             shown.add_finding(LinkId::Alertmanagers, "Alertmanagers", finding);
         }
 
-        // An outage, a failing pager or a missed page is the better explanation of a lapse.
+        // An outage, a failing pager or a missed page is the better explanation of a late page.
         let is_explained = shown.links.iter().any(|link| {
             link.status == LinkStatus::Failed
                 && matches!(link.id, LinkId::Alertmanagers | LinkId::Pagers)
         });
-        if let Some(lapse) = &verdict.lapse
+        if let Some(paging_failure) = &verdict.paging_failure
             && !is_explained
         {
-            let finding = Finding::warning(lapse, "See Alertmanager's log, and `tocsin explain`.");
-            shown.add_finding(LinkId::Pagers, "Pagers", finding.about(Subject::Lapse));
+            let finding =
+                Finding::warning(paging_failure, "See Alertmanager's log, and `tocsin explain`.");
+            shown.add_finding(LinkId::Pagers, "Pagers", finding.about(Subject::PagingFailure));
         }
         shown
     }
@@ -56,7 +57,7 @@ impl Shown {
                 Subject::Link
                 | Subject::Untried
                 | Subject::Part(_)
-                | Subject::Lapse
+                | Subject::PagingFailure
                 | Subject::WorkingMembers
                 | Subject::Receiver(_) => {}
             }

@@ -45,9 +45,9 @@ fn a_rejected_page_fails_the_check_until_the_backup_delivers() {
     world.backup_failure = Some(rejected());
     world.fire_every_rule();
     world.run(10);
-    let lapse = world.verdict().lapse.unwrap();
-    assert!(lapse.contains("had not notified oncall (webhook)"), "{lapse}");
-    assert!(lapse.ends_with("The backup's page failed too."), "{lapse}");
+    let paging_failure = world.verdict().paging_failure.unwrap();
+    assert!(paging_failure.contains("had not notified oncall (webhook)"), "{paging_failure}");
+    assert!(paging_failure.ends_with("The backup's page failed too."), "{paging_failure}");
     world.resolve_every_rule();
     world.run(120);
     assert_shows(&mut world, false, "backup (webhook) is failing: 401");
@@ -132,7 +132,7 @@ fn the_first_line_follows_what_the_backup_sends() {
     world.reload_backup(&Route::to("none"));
     world.fire_every_rule();
     world.run(12);
-    assert!(world.verdict().lapse.unwrap().ends_with("mutes or discards the alert."));
+    assert!(world.verdict().paging_failure.unwrap().ends_with("mutes or discards the alert."));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::seeds;
 const MINUTES_TO_PAGE: u32 = 11;
 
 #[derive(Debug, Default)]
-struct Tally {
+struct Counts {
     protected: usize,
     /// The pages that the protected runs had to deliver.
     pages: usize,
@@ -57,15 +57,15 @@ fn crash_repeatedly(world: &mut World, program: Program) {
     world.run(3);
 }
 
-fn run(seed: u64, tally: &mut Tally) {
+fn run(seed: u64, counts: &mut Counts) {
     let setup = Setup::generate(seed);
     let mut world = drift(&setup);
     let verdict = world.verdict();
     // A stale item of the flag passes, with a warning in the first line.
     if !verdict.protected || (setup.is_misnamed && verdict.summary.contains("oncall/pagerduty")) {
-        tally.unprotected += 1;
+        counts.unprotected += 1;
         if setup.flaw().is_none() {
-            tally.without_cause.push(seed);
+            counts.without_cause.push(seed);
         }
         return;
     }
@@ -86,22 +86,22 @@ fn run(seed: u64, tally: &mut Tally) {
         setup.alertmanager.yaml("", ""),
         setup.backup_routes.yaml("", ""),
     );
-    tally.protected += 1;
-    tally.pages += promised.len();
+    counts.protected += 1;
+    counts.pages += promised.len();
 }
 
 fn check(seeds: Range<u64>) {
-    let mut tally = Tally::default();
+    let mut counts = Counts::default();
     for seed in seeds {
-        run(seed, &mut tally);
+        run(seed, &mut counts);
     }
-    println!("{tally:?}");
+    println!("{counts:?}");
     if seeds::is_sample() {
         return;
     }
-    assert!(tally.protected * 2 >= tally.unprotected, "under a third is protected: {tally:?}");
-    assert!(tally.pages >= tally.protected, "too few pages were at stake: {tally:?}");
-    assert!(tally.without_cause.len() * 20 < tally.unprotected, "{tally:?}");
+    assert!(counts.protected * 2 >= counts.unprotected, "under a third is protected: {counts:?}");
+    assert!(counts.pages >= counts.protected, "too few pages were at stake: {counts:?}");
+    assert!(counts.without_cause.len() * 20 < counts.unprotected, "{counts:?}");
 }
 
 #[test]

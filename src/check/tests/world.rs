@@ -403,7 +403,7 @@ impl World {
                 ("alertname", "RuleEngineSilent"),
                 ("severity", "critical"),
             ]),
-            lapses: self.engine.lapses(self.now),
+            paging_failures: self.engine.paging_failures(self.now),
             misses: self.engine.untold_misses(self.now),
             ..Facts::default()
         };

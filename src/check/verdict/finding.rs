@@ -68,7 +68,7 @@ pub(crate) enum Subject {
     /// heartbeat would page again.
     DeadSender,
     /// Firing alerts that Alertmanager has not paged for.
-    Lapse,
+    PagingFailure,
     /// The Alertmanagers, pagers or receivers that have no problem. The web UI lists them itself.
     WorkingMembers,
     /// Its push URL, and why it accepts no alerts.

@@ -33,8 +33,8 @@ pub struct Verdict {
     #[serde(default)]
     pub forwarding: Option<String>,
     /// While alerts are overdue, misrouted or stranded: the cause, and what the backup has sent.
-    #[serde(default)]
-    pub lapse: Option<String>,
+    #[serde(default, rename = "lapse")]
+    pub paging_failure: Option<String>,
     /// The Alertmanagers' integrations that wake a person.
     #[serde(default)]
     pub pagers: Vec<Pager>,
@@ -99,7 +99,7 @@ impl Verdict {
             links,
             forwarder: false,
             forwarding: None,
-            lapse: None,
+            paging_failure: None,
             pagers: Vec::new(),
             last_page: None,
             unmatched_pagers: Vec::new(),
@@ -161,17 +161,19 @@ impl Verdict {
         }
     }
 
-    /// The verdict of `tocsin check`, and then a lapse that has not failed it.
+    /// The verdict of `tocsin check`, and then a paging failure that has not failed it.
     #[must_use]
     pub fn headlines(&self) -> Vec<String> {
         let verdict = match self.lost_pages().next() {
-            _ if self.protected && self.lapse.is_some() => "PROTECTED".to_owned(),
+            _ if self.protected && self.paging_failure.is_some() => "PROTECTED".to_owned(),
             _ if self.links_pass() => self.headline(),
             _ if !self.only_forwards() => return vec![self.headline()],
             Some(lost) if self.is_forwarding() => return vec![format!("FAILED  {}", lost.message)],
             _ => self.forwarding.clone().unwrap_or_default(),
         };
-        std::iter::once(verdict).chain(self.lapse.iter().map(|it| format!("! {it}"))).collect()
+        std::iter::once(verdict)
+            .chain(self.paging_failure.iter().map(|it| format!("! {it}")))
+            .collect()
     }
 
     /// The links that a person should read.

@@ -30,8 +30,9 @@ pub struct Printed {
     pub(crate) notes: Vec<Link>,
     /// While the Alertmanagers are down: a short reason for the headline.
     pub(crate) outage: Option<String>,
-    /// Whether a link states the verdict's lapse, so that the headline need not.
-    pub(crate) states_lapse: bool,
+    /// Whether a link states the verdict's paging failure, so that the headline need not.
+    #[serde(rename = "statesLapse")]
+    pub(crate) states_paging_failure: bool,
 }
 
 /// Among parts with the same status, the first in this order is the worst.

@@ -1,8 +1,8 @@
 //! What the daemon, the views and the rest of the engine ask the backup. No query changes the
 //! engine's state: `hooks` does that.
 //!
-//! Five longer queries are with their subjects: `forwarded` in its own module, `lapses` in
-//! `outcome::lapses`, `untold_misses` in `missed::untold`, and
+//! Five longer queries are with their subjects: `forwarded` in its own module, `paging_failures` in
+//! `outcome::paging_failures`, `untold_misses` in `missed::untold`, and
 //! `explain_to_backup` and `explain_backup_reports` in `need::reason`.
 
 use super::need::overdue::OverdueChanges;

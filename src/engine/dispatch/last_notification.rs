@@ -1,19 +1,19 @@
 //! What the notification log says about each alert.
 //!
 //! A log entry has one timestamp, but can list an alert that its notification did not have, such as
-//! one that was kept from an earlier entry. That must not count as the alert's page. So such an
+//! one that was carried over from an earlier entry. That must not count as the alert's page. So such an
 //! alert is listed twice, which Alertmanager ignores and a tocsin peer understands.
 
 use std::collections::{HashMap, HashSet};
 
 use crate::model::{Alert, LogEntry, NotifiedBy, Timestamp};
 
-/// When an alert that an entry has only kept from an earlier one counts as notified.
+/// When an alert that an entry has only carried over from an earlier one counts as notified.
 const LONG_AGO: Timestamp = Timestamp::UNIX_EPOCH;
 
 /// How an entry lists an alert that was not in its notification: twice. Alertmanager reads the list as
 /// a set, and a tocsin peer can tell that this is no proof of a page that has become due since.
-pub(super) fn kept(hash: u64) -> [u64; 2] {
+pub(super) fn carried_over(hash: u64) -> [u64; 2] {
     [hash; 2]
 }
 

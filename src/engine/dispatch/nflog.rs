@@ -154,13 +154,13 @@ impl Nflog {
         self.retain(|_, entry| entry.by != NotifiedBy::Nobody);
     }
 
-    fn retain(&mut self, is_kept: impl Fn(&str, &LogEntry) -> bool) -> usize {
+    fn retain(&mut self, should_keep: impl Fn(&str, &LogEntry) -> bool) -> usize {
         let before = self.count;
         self.resolved_bytes = 0;
         self.escalated.clear();
         self.entries.retain(|key, entries| {
             let length = entries.len();
-            entries.retain(|(_, entry)| is_kept(key, entry));
+            entries.retain(|(_, entry)| should_keep(key, entry));
             self.resolved_bytes +=
                 entries.iter().map(|(_, entry)| resolved_bytes(key, entry)).sum::<usize>();
             if may_be_derived(key) {
@@ -214,11 +214,11 @@ impl Nflog {
         }
         let entries =
             self.entries.entry(Arc::clone(&key.group_key)).or_insert_with(|| Vec::with_capacity(1));
-        let is_kept =
+        let should_keep =
             |old: &LogEntry| entry.by == NotifiedBy::Nobody && old.by != NotifiedBy::Nobody;
-        for (_, old) in entries
-            .extract_if(.., |(integration, old)| *integration == key.integration && !is_kept(old))
-        {
+        for (_, old) in entries.extract_if(.., |(integration, old)| {
+            *integration == key.integration && !should_keep(old)
+        }) {
             self.count -= 1;
             self.resolved_bytes -= resolved_bytes(&key.group_key, &old);
         }

@@ -28,7 +28,7 @@ use std::sync::Arc;
 
 use super::codec::{DecodeError, Reader, VERSION, Writer, read_id, write_id};
 use super::record_kind::{ALERTS, COMPRESSED, begin_record};
-use crate::engine::store::ends::{Grace, Reach};
+use crate::engine::store::ends::{Grace, GraceScope};
 use crate::model::lz4::Compressor;
 use crate::model::{Alert, AlertId, ChangeOutcome, Expiry, Timestamp};
 
@@ -91,9 +91,10 @@ impl AlertDiff {
         let annotations = if self.removed.is_empty() && self.annotations.is_empty() {
             stored.annotations.clone()
         } else {
-            let kept = stored.annotations.iter().filter(|(name, _)| !self.removed.contains(*name));
+            let remaining =
+                stored.annotations.iter().filter(|(name, _)| !self.removed.contains(*name));
             let changed = self.annotations.iter().map(|(name, value)| (&**name, &**value));
-            kept.chain(changed).collect()
+            remaining.chain(changed).collect()
         };
 
         Alert {
@@ -277,21 +278,21 @@ pub(super) fn read_grace_millis(reader: &mut Reader<'_>) -> Result<u32, DecodeEr
 }
 
 pub(super) fn paths_byte(grace: Grace, is_only_path: bool) -> u8 {
-    match grace.reach {
+    match grace.scope {
         _ if is_only_path => 2,
-        Reach::Everyone => 0,
-        Reach::Routes => 1,
-        Reach::SecondRoot => 3,
+        GraceScope::Everyone => 0,
+        GraceScope::Routes => 1,
+        GraceScope::SecondRoot => 3,
     }
 }
 
 /// Returns who gets the grace, and whether tocsin is the only path.
-pub(super) fn read_paths(reader: &mut Reader<'_>) -> Result<(Reach, bool), DecodeError> {
+pub(super) fn read_paths(reader: &mut Reader<'_>) -> Result<(GraceScope, bool), DecodeError> {
     match reader.byte("paths")? {
-        0 => Ok((Reach::Everyone, false)),
-        1 => Ok((Reach::Routes, false)),
-        2 => Ok((Reach::Everyone, true)),
-        3 => Ok((Reach::SecondRoot, false)),
+        0 => Ok((GraceScope::Everyone, false)),
+        1 => Ok((GraceScope::Routes, false)),
+        2 => Ok((GraceScope::Everyone, true)),
+        3 => Ok((GraceScope::SecondRoot, false)),
         _ => Err(DecodeError::Invalid("paths")),
     }
 }
@@ -312,7 +313,7 @@ pub(super) fn read_entries(
             continue;
         }
         if tag == PATHS {
-            (grace.reach, is_only_path) = read_paths(reader)?;
+            (grace.scope, is_only_path) = read_paths(reader)?;
             continue;
         }
 

@@ -48,7 +48,7 @@ use crate::engine::persist::backup_snapshot::{
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::claim::Claim;
 use crate::engine::store::ends::Audience;
-use crate::engine::store::ends::{Grace, Reach};
+use crate::engine::store::ends::{Grace, GraceScope};
 use crate::engine::store::limits::{StoreLimits, count_alertnames};
 use crate::model::lz4::{Compressor, decompress_block};
 use crate::model::{
@@ -477,9 +477,9 @@ pub(super) fn read_alert(
     } else {
         Origin::RuleEngine
     };
-    let (reach, is_only_path) =
-        if tag & PATHS == 0 { (Reach::Everyone, false) } else { read_paths(reader)? };
-    let grace = Grace { millis, reach };
+    let (scope, is_only_path) =
+        if tag & PATHS == 0 { (GraceScope::Everyone, false) } else { read_paths(reader)? };
+    let grace = Grace { millis, scope };
 
     let path = reader.text("path")?;
     let alert = Alert {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::claim::Claim;
-use super::ends::{Audience, Grace, Reach};
+use super::ends::{Audience, Grace, GraceScope};
 use super::shares::Shares;
 use crate::model::{
     Alert, AlertId, Change, HashedMap, LabelSet, Sequence, Timestamp, hash_labels, prefetch,
@@ -449,7 +449,8 @@ fn merge_states(
     }
     merged.ends_at = merged.ends_at - shared.length();
 
-    let grace = if grace.reach == Reach::SecondRoot && shared.millis == 0 { grace } else { shared };
+    let grace =
+        if grace.scope == GraceScope::SecondRoot && shared.millis == 0 { grace } else { shared };
     (if merged == **received { Arc::clone(received) } else { Arc::new(merged) }, grace)
 }
 

@@ -26,14 +26,14 @@ pub struct DirectPath {
     pub listed: BTreeSet<Arc<str>>,
     /// Those that tocsin has not reached, while Prometheus's counters show no error there. Each has
     /// the time at which the counters last showed a new delivery.
-    pub unreached: BTreeMap<Arc<str>, Option<Timestamp>>,
+    pub unreachable: BTreeMap<Arc<str>, Option<Timestamp>>,
     /// Whether the sender lists its Alertmanagers. Prometheus does, and vmalert does not.
     #[serde(default)]
     pub has_list: bool,
     /// Whether that list has this tocsin, and nothing else.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_only_path: bool,
-    /// For each of `unreached`: since when the counters have shown no error. Not durable.
+    /// For each of `unreachable`: since when the counters have shown no error. Not durable.
     #[serde(skip)]
     pub error_free_since: BTreeMap<Arc<str>, Timestamp>,
 }
@@ -41,7 +41,7 @@ pub struct DirectPath {
 impl DirectPath {
     /// The period in which Prometheus has delivered every push to an Alertmanager that tocsin does not reach.
     pub(in crate::engine) fn lockout(&self, at: &Destination) -> Option<Range<Timestamp>> {
-        Some(*self.error_free_since.get(&at.url)?..(*self.unreached.get(&at.url)?)?)
+        Some(*self.error_free_since.get(&at.url)?..(*self.unreachable.get(&at.url)?)?)
     }
 
     /// Returns true if the alert is direct at this Alertmanager.

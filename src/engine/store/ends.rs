@@ -40,7 +40,7 @@ impl Root {
 
 /// Who gets a grace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum Reach {
+pub(in crate::engine) enum GraceScope {
     Everyone,
     /// tocsin's own routes, but not the Alertmanagers.
     Routes,
@@ -53,11 +53,11 @@ pub(in crate::engine) enum Reach {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Grace {
     pub(in crate::engine) millis: u32,
-    pub(in crate::engine) reach: Reach,
+    pub(in crate::engine) scope: GraceScope,
 }
 
 impl Grace {
-    pub(in crate::engine) const NONE: Self = Self { millis: 0, reach: Reach::Everyone };
+    pub(in crate::engine) const NONE: Self = Self { millis: 0, scope: GraceScope::Everyone };
 
     pub(in crate::engine) fn with_length(self, length: Duration) -> Self {
         Self { millis: u32::try_from(length.as_millis()).unwrap_or(u32::MAX), ..self }
@@ -65,7 +65,7 @@ impl Grace {
 
     /// The grace by which the store merges the alert's states.
     pub(super) fn in_store(self) -> Self {
-        if self.reach == Reach::SecondRoot { Self::NONE } else { self }
+        if self.scope == GraceScope::SecondRoot { Self::NONE } else { self }
     }
 
     pub(in crate::engine) fn length(self) -> Duration {
@@ -81,12 +81,12 @@ impl StoredAlert {
             && match to {
                 Audience::Sender => false,
                 Audience::Alertmanagers => {
-                    self.grace.reach == Reach::Everyone && !self.alert.timeout
+                    self.grace.scope == GraceScope::Everyone && !self.alert.timeout
                 }
-                Audience::Routes => self.grace.reach != Reach::SecondRoot,
+                Audience::Routes => self.grace.scope != GraceScope::SecondRoot,
                 // An event that only waits for the backup inhibits nothing, and has ended locally.
                 Audience::Inhibition => {
-                    self.grace.reach != Reach::SecondRoot && !self.alert.timeout
+                    self.grace.scope != GraceScope::SecondRoot && !self.alert.timeout
                 }
                 Audience::SecondRoot => !self.alert.timeout,
                 Audience::Anyone => true,

@@ -73,16 +73,17 @@ impl Engine {
             return;
         }
 
-        let kept = self
+        let in_grace = self
             .alerts
             .iter()
             .filter(|it| self.is_timing_out(it, now) && !ending.contains_key(&it.id));
-        let mut kept = Vec::from_iter(kept.map(|it| it.alert.labels.clone()));
+        let mut in_grace = Vec::from_iter(in_grace.map(|it| it.alert.labels.clone()));
         // An inhibitor that stays may be the target of another.
-        while let Some(target) = kept.pop() {
+        while let Some(target) = in_grace.pop() {
             for key in self.inhibit_keys(&target, Side::Target) {
                 let needed = sources.remove(&key).into_iter().flatten();
-                kept.extend(needed.filter_map(|id| Some(ending.remove(&id)?.alert.labels.clone())));
+                in_grace
+                    .extend(needed.filter_map(|id| Some(ending.remove(&id)?.alert.labels.clone())));
             }
         }
     }

@@ -67,27 +67,35 @@ impl DirectWatch {
 
         let read_at = proof.read_at().unwrap_or(self.started_at);
         let are_counters_current = observed.last_push_at <= Some(read_at + self.max_counters_age);
-        let mut unreached = BTreeMap::new();
+        let mut unreachable = BTreeMap::new();
         // With relabeling of its own, an entry's deliveries may all be of other alerts.
         if are_counters_current && !observed.relabels_per_entry() {
             for url in
                 listed.iter().filter(|url| !reached.contains(&***url) && proof.may_deliver(url))
             {
-                unreached.insert(Arc::clone(url), proof.delivered_at(url));
+                unreachable.insert(Arc::clone(url), proof.delivered_at(url));
             }
         }
         let (sender, has_list) = (observed.expected_sender(), observed.state.has_list);
         let is_only_path = has_list && observed.state.targets.has_only_own();
         let is_ready = observed.ready.is_ok();
         let since = |url: &Arc<str>| Some((Arc::clone(url), proof.error_free_since(url)?));
-        let error_free_since = unreached.keys().filter_map(since).collect();
-        DirectPath { sender, is_ready, listed, unreached, has_list, is_only_path, error_free_since }
+        let error_free_since = unreachable.keys().filter_map(since).collect();
+        DirectPath {
+            sender,
+            is_ready,
+            listed,
+            unreachable,
+            has_list,
+            is_only_path,
+            error_free_since,
+        }
     }
 
     /// The push URLs to which Prometheus has delivered since tocsin's requests began to fail.
     pub(super) fn locked_out(&self, path: &DirectPath) -> BTreeSet<String> {
         let locked_out = self.failing_since.iter().filter(|(url, since)| {
-            path.unreached
+            path.unreachable
                 .get(url.as_str())
                 .is_some_and(|delivered_at| *delivered_at > Some(**since))
         });
@@ -142,7 +150,7 @@ mod tests {
                 proof.record(Some(&[(URL.to_owned(), counters)].into()), now);
             }
             let path = watch.path(&observed, &proof, &[failing(reason)], true, now);
-            result.push(match (path.unreached.len(), watch.locked_out(&path).len()) {
+            result.push(match (path.unreachable.len(), watch.locked_out(&path).len()) {
                 (0, _) => '-',
                 (_, 0) => '?',
                 _ => '#',

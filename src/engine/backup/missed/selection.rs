@@ -127,11 +127,11 @@ impl Engine {
         let receivers = self.receivers_to_tell(key, facts, &alert.labels, fired.end);
         let final_at = now.min(fired.end + facts.retry_time());
 
-        let kept = self.backup.outcomes.as_ref().and_then(|open| open.summaries.get(&key));
+        let original = self.backup.outcomes.as_ref().and_then(|open| open.summaries.get(&key));
         let summary: &str = match judgment.reason {
             // Nothing else on the page points to the routes.
             PageReason::NoRoute(_) => &judgment.sentences(),
-            _ => kept.map_or_else(|| alert.summary(), AsRef::as_ref),
+            _ => original.map_or_else(|| alert.summary(), AsRef::as_ref),
         };
         let (labels, is_certain) = (&alert.labels, loss == PageLoss::Certain);
         let miss = Miss { labels, summary, starts_at: key.pushed_start(), fired, is_certain };

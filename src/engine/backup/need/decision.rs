@@ -178,7 +178,7 @@ impl Decider<'_> {
     /// may still deliver there, that is no reason to wake anyone.
     fn is_unreported_loss(&self, stored: &StoredAlert) -> bool {
         stored.alert.name() == PROTECTION_LOST
-            && self.direct.unreached.is_empty()
+            && self.direct.unreachable.is_empty()
             && self.alerts.slot_of_id(stored.id).is_some_and(|slot| !self.ledger.is_accepted(slot))
     }
 

@@ -50,9 +50,9 @@ pub(super) fn reason_to_withhold(
         // the counters move.
         let was_delivered = previous == Some(&Withheld::LockedOut { until: None });
 
-        // `unreached` has those that only Prometheus reaches, each with its last delivery.
-        let unreached = direct.iter().filter_map(|(to, _)| path.unreached.get(&to.url));
-        if let Some(delivered_at) = unreached.max() {
+        // `unreachable` has those that only Prometheus reaches, each with its last delivery.
+        let unreachable = direct.iter().filter_map(|(to, _)| path.unreachable.get(&to.url));
+        if let Some(delivered_at) = unreachable.max() {
             // `too_old_at - policy.after` is when the unaccepted push arrived.
             if was_delivered || *delivered_at >= Some(too_old_at - policy.after) {
                 return Some(Withheld::LockedOut { until: None });

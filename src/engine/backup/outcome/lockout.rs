@@ -44,10 +44,10 @@ impl Engine {
     /// stored, because it compares `path` with the previous poll's.
     pub(in crate::engine::backup) fn note_lockouts(&mut self, path: &DirectPath) {
         let Some(open) = &mut self.backup.outcomes else { return };
-        let before = &self.delivery.direct.unreached;
-        open.needs_full_review |= *before != path.unreached;
-        open.locked_out_at.retain(|url, _| path.unreached.contains_key(url));
-        for (url, delivered_at) in &path.unreached {
+        let before = &self.delivery.direct.unreachable;
+        open.needs_full_review |= *before != path.unreachable;
+        open.locked_out_at.retain(|url, _| path.unreachable.contains_key(url));
+        for (url, delivered_at) in &path.unreachable {
             // The first poll that finds tocsin failing may show a delivery from before that.
             if let Some(at) = delivered_at
                 && before.get(url).is_some_and(|old| old < delivered_at)
@@ -75,7 +75,7 @@ impl Engine {
         let mut lockout = if self.is_unproven() { Lockout::Possible } else { Lockout::No };
         let direct = &self.delivery.direct;
         for to in self.ledger.destinations().iter().map(|state| &state.destination) {
-            if !direct.unreached.contains_key(&to.url) || !direct.carries(stored, to) {
+            if !direct.unreachable.contains_key(&to.url) || !direct.carries(stored, to) {
                 continue;
             }
             let has_delivered = open.locked_out_at.get(&to.url).is_some_and(|at| *at > began_at);

@@ -10,12 +10,12 @@
 //! | When does a firing begin, end and get counted? | `lifecycle` |
 //! | What has become of it at the backup? | `backup`, which asks `members` |
 //! | Can Prometheus reach an Alertmanager that tocsin cannot? | `lockout` |
-//! | Which firings does `tocsin check` report? | `lapses` |
+//! | Which firings does `tocsin check` report? | `paging_failures` |
 //! | What has become of it at a pager? | `src/confirm/facts` |
 
 mod backup;
-mod lapses;
 mod lifecycle;
 mod lockout;
 pub(super) mod members;
 pub(crate) mod open;
+mod paging_failures;

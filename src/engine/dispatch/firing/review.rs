@@ -131,7 +131,7 @@ impl AggregationGroup {
         context: RepeatContext<'_>,
     ) -> bool {
         let RepeatContext { plan, silences, grace, now } = context;
-        let has_kept_firing = |other: &GroupMember| {
+        let has_fired_throughout = |other: &GroupMember| {
             !other.orphaned
                 && other.id != member.id
                 && other.firing.began_at <= logged_at
@@ -143,6 +143,6 @@ impl AggregationGroup {
         self.kind().is_routed()
             && !rules.any(|(_, rule)| rule.matchers.matches(&member.alert.labels))
             && silences.acknowledgements(member.id, now).all(|silence| silence.ends_at < logged_at)
-            && self.members.iter().any(has_kept_firing)
+            && self.members.iter().any(has_fired_throughout)
     }
 }

@@ -129,8 +129,8 @@ fn notify(flush: &mut Flush, context: &mut FlushContext<'_>) {
 ///
 /// An integration that a peer has notified of this batch is done. Later changes are left to the
 /// next tick, at which the peers come first again. For the other integrations the batch is
-/// refreshed first, apart from the `kept` alerts.
-fn decide(flush: &mut Flush, kept: &[u64], context: &mut FlushContext<'_>) {
+/// refreshed first, apart from the `still_due` alerts.
+fn decide(flush: &mut Flush, still_due: &[u64], context: &mut FlushContext<'_>) {
     for alert in flush.batch.unmuted() {
         context.silences.compare_acknowledgements(alert.id, &alert.alert.labels, context.now);
     }
@@ -140,7 +140,7 @@ fn decide(flush: &mut Flush, kept: &[u64], context: &mut FlushContext<'_>) {
         return;
     }
     if context.now > flush.batch.at && flush.runs.iter().any(|run| !run.is_done()) {
-        refresh_batch(&mut flush.batch, kept, context);
+        refresh_batch(&mut flush.batch, still_due, context);
         if flush.batch.at == context.now {
             update_firings(&flush.batch, context);
             deduplicate(flush, context);

@@ -8,7 +8,7 @@ use super::context::FlushContext;
 use crate::engine::dispatch::balance::record_outcome;
 use crate::engine::dispatch::batch::FlushBatch;
 use crate::engine::dispatch::flush::{IntegrationRun, RunState};
-use crate::engine::dispatch::last_notification::kept;
+use crate::engine::dispatch::last_notification::carried_over;
 use crate::engine::dispatch::nflog::NotifiedAlerts;
 use crate::engine::report::{PeerNotification, Report};
 use crate::engine::routing::integration_set::IntegrationSet;
@@ -31,7 +31,7 @@ pub(super) fn set_notifies(
     finish_run(run, false, outcome, batch, context);
     let key = context.log_key(&run.integration);
     let (mut firing, resolved) = batch.hashes(run.bit);
-    firing.extend(context.awaited(&run.integration, batch).into_iter().flat_map(kept));
+    firing.extend(context.awaited(&run.integration, batch).into_iter().flat_map(carried_over));
     // Usually one list is empty, and the default needs no allocation.
     let [firing, resolved] =
         [firing, resolved].map(|all| if all.is_empty() { Arc::default() } else { all.into() });

@@ -54,8 +54,12 @@ pub(crate) fn reschedule_wait(flush: &mut Flush, until: Timestamp) {
 
 /// Updates the alerts that have fired, resolved or stopped being restored since the tick, and sets
 /// `batch.at` to now if there are any. A peer may already have sent the new state, and an older
-/// state must not follow it. The alerts with the sorted hashes `kept` stay as they are.
-pub(super) fn refresh_batch(batch: &mut FlushBatch, kept: &[u64], context: &mut FlushContext<'_>) {
+/// state must not follow it. The alerts with the sorted hashes `still_due` stay as they are.
+pub(super) fn refresh_batch(
+    batch: &mut FlushBatch,
+    still_due: &[u64],
+    context: &mut FlushContext<'_>,
+) {
     let FlushContext { now, grace, .. } = *context;
     let all = context.group.receiver.all();
     let failing = context.group.failing;
@@ -63,8 +67,9 @@ pub(super) fn refresh_batch(batch: &mut FlushBatch, kept: &[u64], context: &mut 
         let Some(member) = context.group.member(alert.id) else { continue };
         let resolved = !grace.is_firing(member, now);
         let is_confirmed = alert.restored && !grace.is_restored(&member.alert, now);
-        let is_kept = resolved && !alert.restored && kept.binary_search(&alert.hash).is_ok();
-        if is_kept || (resolved == alert.resolved && !is_confirmed) {
+        let is_still_due =
+            resolved && !alert.restored && still_due.binary_search(&alert.hash).is_ok();
+        if is_still_due || (resolved == alert.resolved && !is_confirmed) {
             continue;
         }
 

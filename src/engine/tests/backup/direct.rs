@@ -61,7 +61,7 @@ fn list_second(world: &mut World, first: usize) {
 fn lock_out(world: &mut World, delivered_at: Option<u64>) {
     world.cut_off();
     let (url, at) = (world.destinations().remove(0).url, delivered_at.map(|it| START + secs(it)));
-    poll(world, |path| path.unreached = [(url, at)].into());
+    poll(world, |path| path.unreachable = [(url, at)].into());
 }
 
 fn restart(world: &mut World, index: usize) {
@@ -293,7 +293,7 @@ fn a_lockout_pages_only_for_the_script_until_prometheus_fails_too() {
     lock_out(&mut world, None);
     push(&mut world, BOTH);
     world.run_to_second(200);
-    poll(&mut world, |path| path.unreached.clear());
+    poll(&mut world, |path| path.unreachable.clear());
     world.run_to_second(210);
     assert_eq!(world.sidecar.take_sent(), [sent(120, &["script"]), sent(200, &["rule"])]);
 }
@@ -323,7 +323,7 @@ fn after_a_lockout_a_delivered_alert_has_2_minutes_to_be_accepted() {
         world.alertmanagers[0].rejects.insert("rule", 500);
         world.repair_links();
         world.run_to_second(200);
-        poll(&mut world, |path| path.unreached.clear());
+        poll(&mut world, |path| path.unreachable.clear());
         world.run_to_second(230);
         if is_accepted {
             world.alertmanagers[0].rejects.clear();

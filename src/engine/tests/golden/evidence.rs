@@ -148,7 +148,7 @@ pub(super) fn direct_path() -> DirectPath {
         sender: Some("http://prometheus".into()),
         is_ready: true,
         listed: ["http://a".into(), "http://b".into()].into(),
-        unreached: [("http://a".into(), Some(at(81))), ("http://b".into(), None)].into(),
+        unreachable: [("http://a".into(), Some(at(81))), ("http://b".into(), None)].into(),
         has_list: false,
         is_only_path: false,
         ..DirectPath::default()

@@ -16,7 +16,7 @@ use crate::engine::persist::delivery_record::DeliveryRecord;
 use crate::engine::persist::record;
 use crate::engine::persist::record::Record;
 use crate::engine::store::claim::{Claim, Failure};
-use crate::engine::store::ends::{Grace, Reach};
+use crate::engine::store::ends::{Grace, GraceScope};
 use crate::model::lz4::Compressor;
 use crate::model::{
     Alert, AlertId, Change, ChangeOutcome, DeliveryId, DeliveryOutcome, Expiry, IntegrationId,
@@ -33,12 +33,12 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
         (
             "paths".to_owned(),
             with_paths(&[
-                (Reach::Everyone, true),
-                (Reach::Routes, false),
-                (Reach::Everyone, false),
+                (GraceScope::Everyone, true),
+                (GraceScope::Routes, false),
+                (GraceScope::Everyone, false),
             ]),
         ),
-        ("paths/second-root".to_owned(), with_paths(&[(Reach::SecondRoot, false)])),
+        ("paths/second-root".to_owned(), with_paths(&[(GraceScope::SecondRoot, false)])),
         (
             "joined".to_owned(),
             record::joined(vec![destinations.clone(), rejected.clone()]).unwrap(),
@@ -160,10 +160,10 @@ fn extended() -> Vec<u8> {
     record.finish(&mut Compressor::default()).unwrap()
 }
 
-fn with_paths(paths: &[(Reach, bool)]) -> Vec<u8> {
+fn with_paths(paths: &[(GraceScope, bool)]) -> Vec<u8> {
     let mut record = AlertsRecord::new(at(10), None);
-    for &(reach, is_only_path) in paths {
-        record.set_grace(Grace { reach, ..Grace::NONE }, is_only_path);
+    for &(scope, is_only_path) in paths {
+        record.set_grace(Grace { scope, ..Grace::NONE }, is_only_path);
         record.push(AlertId(1), &alert("DiskFull"), Some(&alert("DiskFull")));
     }
     record.finish(&mut Compressor::default()).unwrap()

@@ -108,7 +108,7 @@ fn it_is_not_forwarded_inhibits_nothing_and_is_not_stranded() {
 
     let engine = &world.sidecar.engine;
     assert_eq!(told(&world).len(), 1);
-    assert!(engine.delivery().is_idle() && engine.lapses(world.now()).is_empty());
+    assert!(engine.delivery().is_idle() && engine.paging_failures(world.now()).is_empty());
     let requests = world.alertmanagers.iter().flat_map(|it| &it.accepted);
     assert!(requests.flat_map(|(.., alerts)| alerts).all(|alert| alert.name() == "b"));
 

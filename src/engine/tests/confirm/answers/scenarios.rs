@@ -227,10 +227,10 @@ fn retries_name_no_time_for_the_backup_and_are_a_lapse() {
         site.world.fire("a");
         site.world.wait(MINUTE);
         site.assert("a", "waiting", "If that lasts, the backup is paged.");
-        assert_eq!(site.world.sidecar.engine.lapses(site.world.now()).len(), 1);
+        assert_eq!(site.world.sidecar.engine.paging_failures(site.world.now()).len(), 1);
         site.world.answer("team", Answer::Ok);
         site.world.run(4);
-        assert_eq!(site.world.sidecar.engine.lapses(site.world.now()), []);
+        assert_eq!(site.world.sidecar.engine.paging_failures(site.world.now()), []);
     }
 }
 

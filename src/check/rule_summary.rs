@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use super::common::OWN_RULES;
-use super::fate::{Fate, Judge, RuleJudge};
+use super::protection::{Judge, Protection, RuleJudge};
 use crate::config::{Config, Purpose};
 use crate::engine::Paging;
 use crate::model::{LabelSet, Matchers};
@@ -12,7 +12,7 @@ use crate::remote::prometheus::{Rule, RuleLabels};
 
 /// The result for all rules. Sets hold rule names unless noted.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct RuleSummary {
     pub(super) rules: usize,
     /// How many rules page.
     pub(super) paging: usize,
@@ -51,29 +51,32 @@ pub(super) struct UserRules {
     pub(super) routed: usize,
 }
 
-impl Tally {
+impl RuleSummary {
     /// `relabels` tells whether tocsin applies the `config`'s `prometheus.yml` to pushed alerts.
     pub(super) fn new(judge: Judge<'_>, rules: &[Rule], config: &Config, relabels: bool) -> Self {
         let file = config.prometheus.as_deref();
         let rule_judge = RuleJudge::new(judge.paging, file);
-        let mut tally = Self { rules: rules.len(), ..Self::default() };
+        let mut summary = Self { rules: rules.len(), ..Self::default() };
         for rule in rules {
             if let Some(labels) = rule.stored_labels(file.filter(|_| relabels)) {
-                tally.add(judge, &rule_judge, rule, &labels);
+                summary.add(judge, &rule_judge, rule, &labels);
             } else if rule.labels.is_none() && judge.paging.must_page(&rule.written) {
-                tally.dropped.insert(rule.name.clone());
+                summary.dropped.insert(rule.name.clone());
             }
         }
-        tally
+        summary
     }
 
     fn add(&mut self, judge: Judge<'_>, rules: &RuleJudge<'_>, rule: &Rule, labels: &RuleLabels) {
         let (name, known) = (&rule.name, &labels.known);
         let flags = judge.paging.flags();
-        let fate = judge.fate(known);
+        let protection = judge.protection(known);
         let spread = rules.spread(known);
-        let is_determined = judge.is_determined(known, fate, &spread);
-        let pages = matches!(fate, Fate::Protected | Fate::Timed | Fate::Unprotected);
+        let is_determined = judge.is_determined(known, protection, &spread);
+        let pages = matches!(
+            protection,
+            Protection::Protected | Protection::Timed | Protection::Unprotected
+        );
         if !is_determined {
             self.undetermined += 1;
         } else if pages {
@@ -81,11 +84,11 @@ impl Tally {
         }
 
         let must_page = judge.paging.must_page(known);
-        match fate {
-            Fate::Unprotected if is_determined => self.unprotected.extend([name.clone()]),
-            Fate::Unprotected => self.doubtful.extend([name.clone()]),
+        match protection {
+            Protection::Unprotected if is_determined => self.unprotected.extend([name.clone()]),
+            Protection::Unprotected => self.doubtful.extend([name.clone()]),
             // Each `--delivery.must-page` has its own warning.
-            Fate::Timed if !must_page => self.timed.extend([name.clone()]),
+            Protection::Timed if !must_page => self.timed.extend([name.clone()]),
             _ => {}
         }
 
@@ -100,7 +103,7 @@ impl Tally {
             self.miscased.insert(name.clone());
         } else if !flags.pagers.are_followed()
             && is_discarded(judge.paging, known)
-            && matches!(judge.in_backup(known), Fate::Protected | Fate::Timed)
+            && matches!(judge.in_backup(known), Protection::Protected | Protection::Timed)
         {
             self.needless.insert(name.clone());
         }
@@ -111,7 +114,7 @@ impl Tally {
         }
 
         self.users.paging += usize::from(judge.paging.of(known).may_page());
-        if matches!(fate, Fate::Protected | Fate::Timed) {
+        if matches!(protection, Protection::Protected | Protection::Timed) {
             self.users.protected += 1;
             self.users.working += usize::from(error.is_none());
         }

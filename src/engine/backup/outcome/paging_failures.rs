@@ -1,9 +1,9 @@
-//! Finds the *lapses*: the firing alerts for which paging does not work at present. `tocsin check`
-//! reports them.
+//! Finds the firing alerts for which paging does not work at present. `tocsin check` reports them.
 //!
-//! A page that is merely late is no lapse, because Alertmanager may be waiting for
-//! `group_interval`. An alert is one if it needs the backup, if its page is certainly lost, or if
-//! its pager is failing, unless a local pager has it and there is no backup.
+//! A page that is merely late is no failure, because Alertmanager may be waiting for `group_interval`.
+//! Paging has failed for an alert if it needs the backup, if its page is certainly lost, or if its
+//! pager is failing. A *pager* is an integration that wakes a person. Without a backup, it is enough
+//! that a pager of the local routes has the alert.
 
 use std::sync::Arc;
 
@@ -16,26 +16,26 @@ use crate::model::{
 };
 
 impl Engine {
-    /// Each lapse, with its facts. Without `--delivery.confirm`, those show only the backup's side.
+    /// Each such alert, with what is known of its page. Without `--delivery.confirm`, that is only the backup's side.
     #[must_use]
-    pub fn lapses(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
-        let mut lapses = Vec::new();
+    pub fn paging_failures(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
+        let mut paging_failures = Vec::new();
         for stored in self.alerts.iter() {
             if stored.origin != Origin::Backup
                 && self.delivery.grace.is_firing(stored, now)
-                && let Some(facts) = self.facts_of_lapse(stored.id, now)
+                && let Some(facts) = self.facts_of_failure(stored.id, now)
                 && (self.has_backup() || !self.has_reached_local_pager(stored.id))
             {
-                lapses.push((stored.state(Audience::Routes), facts));
+                paging_failures.push((stored.state(Audience::Routes), facts));
             }
         }
-        lapses
+        paging_failures
     }
 
-    fn facts_of_lapse(&self, id: AlertId, now: Timestamp) -> Option<Arc<FiringFacts>> {
+    fn facts_of_failure(&self, id: AlertId, now: Timestamp) -> Option<Arc<FiringFacts>> {
         let needs_backup = self.delivery.needs.as_ref().is_some_and(|needs| needs.needs_backup(id));
         match self.backup.facts(id) {
-            Some(facts) if needs_backup || is_lapse(facts) => Some(Arc::clone(facts)),
+            Some(facts) if needs_backup || is_paging_failure(facts) => Some(Arc::clone(facts)),
             None if needs_backup => {
                 let backup = self.backup_while_needed(now, id, &FiringFacts::default());
                 Some(Arc::new(FiringFacts { backup, ..FiringFacts::default() }))
@@ -45,7 +45,7 @@ impl Engine {
     }
 }
 
-fn is_lapse(facts: &FiringFacts) -> bool {
+fn is_paging_failure(facts: &FiringFacts) -> bool {
     match (facts.judge().reason, &facts.route) {
         (PageReason::Failing { .. }, PageRoute::Pagers) => facts.pagers.iter().any(is_failing),
         _ => facts.loss() == Some(PageLoss::Certain),

@@ -11,7 +11,7 @@ use crate::engine::{Pages, Paging, Plan, RULE_ENGINE_SILENT};
 use crate::model::{LabelSet, Matchers};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum Protection {
     /// It does not page, or a route of the backup opts out.
     Quiet,
     /// Whether it pages depends on a configuration that tocsin has not read.
@@ -31,47 +31,54 @@ pub(super) struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    pub(super) fn fate(self, labels: &LabelSet) -> Fate {
+    pub(super) fn protection(self, labels: &LabelSet) -> Protection {
         match self.paging.of(labels) {
-            Pages::No(_) => Fate::Quiet,
-            Pages::InOutage if !self.paging.must_page(labels) => Fate::Unknown,
+            Pages::No(_) => Protection::Quiet,
+            Pages::InOutage if !self.paging.must_page(labels) => Protection::Unknown,
             _ => self.in_backup(labels),
         }
     }
 
-    /// The fate of an alert that is known to page.
-    pub(super) fn in_backup(self, labels: &LabelSet) -> Fate {
+    /// The protection of an alert that is known to page.
+    pub(super) fn in_backup(self, labels: &LabelSet) -> Protection {
         let routes = self.backup.routes.matching(labels);
         let notifying: Vec<usize> =
             routes.iter().copied().filter(|it| self.notifies(*it)).collect();
         if notifying.iter().any(|route| !is_timed(self.backup, *route)) {
-            return Fate::Protected;
+            return Protection::Protected;
         }
         if !notifying.is_empty() {
-            return Fate::Timed;
+            return Protection::Timed;
         }
         let may_opt_out =
             !self.paging.must_page(labels) && labels.get("alertname") != Some(RULE_ENGINE_SILENT);
         if may_opt_out && routes.iter().all(|route| self.backup.discards(*route)) {
-            Fate::Quiet
+            Protection::Quiet
         } else {
-            Fate::Unprotected
+            Protection::Unprotected
         }
     }
 
-    /// Returns true if every alert of the rule has the `fate` of its `known` labels.
-    pub(super) fn is_determined(self, known: &LabelSet, fate: Fate, spread: &Spread) -> bool {
+    /// Returns true if every alert of the rule has the `protection` of its `known` labels.
+    pub(super) fn is_determined(
+        self,
+        known: &LabelSet,
+        protection: Protection,
+        spread: &Spread,
+    ) -> bool {
         let Self { paging, backup } = self;
         if !paging.of(known).may_page() {
             return !spread.may_page;
         }
-        let reach = Class::of(known).reach(backup, &|route| self.notifies(route));
-        let may_notify = reach.routes.iter().any(|route| self.notifies(*route));
-        match fate {
-            Fate::Unknown => false,
-            Fate::Protected | Fate::Timed => spread.always_pages && reach.miss.is_none(),
-            Fate::Unprotected => spread.always_pages && !may_notify,
-            Fate::Quiet => reach.routes.iter().all(|route| backup.discards(*route)),
+        let possible = Class::of(known).possible_routes(backup, &|route| self.notifies(route));
+        let may_notify = possible.routes.iter().any(|route| self.notifies(*route));
+        match protection {
+            Protection::Unknown => false,
+            Protection::Protected | Protection::Timed => {
+                spread.always_pages && possible.miss.is_none()
+            }
+            Protection::Unprotected => spread.always_pages && !may_notify,
+            Protection::Quiet => possible.routes.iter().all(|route| backup.discards(*route)),
         }
     }
 
@@ -164,10 +171,10 @@ impl<'a> RuleJudge<'a> {
                     pagers[route]
                         || (must_page == Some(true) && !paging.is_discarded(plan, route, &received))
                 };
-                let reach = Class::of(&received).reach(plan, &pages);
-                spread.may_reach_pager |= reach.routes.iter().any(|route| pagers[*route]);
-                spread.may_page |= reach.routes.iter().any(|route| pages(*route));
-                spread.always_pages |= reach.miss.is_none();
+                let possible = Class::of(&received).possible_routes(plan, &pages);
+                spread.may_reach_pager |= possible.routes.iter().any(|route| pagers[*route]);
+                spread.may_page |= possible.routes.iter().any(|route| pages(*route));
+                spread.always_pages |= possible.miss.is_none();
             }
         }
         spread

@@ -9,10 +9,10 @@ use crate::model::{Alert, AtBackup, FiringFacts, Hold, truncate_for_display};
 const MAX_REASONS: usize = 2;
 
 /// The most alarming reasons, each with its newest alert.
-pub(super) fn sentence(lapses: &[(Arc<Alert>, Arc<FiringFacts>)]) -> Option<String> {
+pub(super) fn sentence(paging_failures: &[(Arc<Alert>, Arc<FiringFacts>)]) -> Option<String> {
     // In a storm, most alerts have the same facts.
     let mut by_facts = BTreeMap::<_, Vec<_>>::new();
-    for (alert, facts) in lapses {
+    for (alert, facts) in paging_failures {
         if !matches!(facts.backup, AtBackup::Held(Hold::Muted(_))) {
             by_facts.entry(facts).or_default().push(alert);
         }
