@@ -7,10 +7,11 @@ use super::arrival::Arrival;
 use super::read::AuditedSetup;
 use crate::check::{
     Kind, Level, MAX_NAMED, Mutes, Problem, Problems, Router, RuleAnswer, RuleOutcome,
-    URGENT_SEVERITIES, Watched, common, list_up_to,
+    URGENT_SEVERITIES, Watched, common,
 };
 use crate::daemon::backup::alertmanagers::logs::UNSUPPORTED;
 use crate::engine::Paging;
+use crate::model::list_up_to;
 use crate::remote::prometheus::{FiringAlert, ReadErrorKind};
 
 pub(super) fn find(

@@ -52,6 +52,6 @@ pub(crate) use self::pushes::tenants::Tenant;
 pub(crate) use self::simulated::SimulatedCheck;
 pub use self::task::CheckHandle;
 pub(crate) use self::task::CheckTask;
+pub(crate) use self::verdict::count;
 pub use self::verdict::{Link, LinkId, LinkStatus, Verdict};
-pub(crate) use self::verdict::{count, list_up_to};
 pub(crate) use self::watched::Watched;

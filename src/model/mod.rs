@@ -19,6 +19,7 @@ mod group_by;
 mod hashed;
 mod json;
 mod labels;
+mod listing;
 mod log_entry;
 #[cfg(feature = "sidecar")]
 pub(crate) mod lz4;
@@ -91,6 +92,7 @@ pub use self::labels::{
     Iter as LabelIter, LabelMap, LabelSet, LabelSetBuilder, is_legacy_label_name,
     to_legacy_label_name,
 };
+pub use self::listing::list_up_to;
 pub use self::log_entry::{
     IntegrationId, LogEntry, LogKey, NotifiedBy, ReceiverData, ReceiverValue,
 };

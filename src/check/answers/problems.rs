@@ -7,9 +7,9 @@ use serde::Serialize;
 use super::answer::{Level, RuleOutcome};
 use super::mutes::Mutes;
 use super::router::RoutingError;
-use crate::check::verdict::{Finding, LinkStatus, list_up_to};
+use crate::check::verdict::{Finding, LinkStatus};
 use crate::engine::Paging;
-use crate::model::{LabelSet, LabelSetBuilder, quote, truncate_for_display};
+use crate::model::{LabelSet, LabelSetBuilder, list_up_to, quote, truncate_for_display};
 use crate::remote::prometheus::Rule;
 
 /// How many rules or routes a message names.

@@ -12,8 +12,8 @@ pub use self::finding::{Finding, LinkStatus};
 pub(super) use self::finding::{Risk, Subject};
 pub use self::link::{Link, LinkId};
 pub(super) use self::path::{PagingPath, Part, PartFinding, PartId, Printed};
+pub(crate) use self::text::count;
 pub(super) use self::text::{ago, integration_name, list};
-pub(crate) use self::text::{count, list_up_to};
 use crate::model::{Timestamp, printable_line};
 
 /// Whether tocsin protects the alerts, and the evidence.

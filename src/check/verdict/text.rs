@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::model::{ConfirmationSubject, IntegrationId, Timestamp, format_duration};
+use crate::model::{ConfirmationSubject, IntegrationId, Timestamp, format_duration, list_up_to};
 
 /// How many items a message names.
 const MAX_NAMED: usize = 5;
@@ -27,13 +27,4 @@ pub(crate) fn integration_name(id: &IntegrationId) -> String {
 /// Joins the first few items, and counts the rest.
 pub(crate) fn list(items: impl IntoIterator<Item = String>) -> String {
     list_up_to(MAX_NAMED, items)
-}
-
-pub(crate) fn list_up_to(limit: usize, items: impl IntoIterator<Item = String>) -> String {
-    let mut items = items.into_iter();
-    let named = items.by_ref().take(limit).collect::<Vec<_>>().join(", ");
-    match items.count() {
-        0 => named,
-        more => format!("{named} and {more} more"),
-    }
 }

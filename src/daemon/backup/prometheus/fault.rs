@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::observation::{List, Observation};
-use crate::model::{LabelSet, format_duration};
+use crate::model::{LabelSet, format_duration, list_up_to};
 use crate::remote::prometheus::{ReadErrorKind, Rule, RuleHealth, RuleState};
 
 /// The last success of a rule with a longer interval may be from before an outage.
@@ -108,12 +108,8 @@ impl Fault {
 
 /// The summary names the rules, because a pager may show nothing else.
 fn locked_out(url: &str, firing: &BTreeSet<String>) -> LabelSet {
-    let names = Vec::from_iter(firing.iter().take(MAX_NAMED_RULES).map(String::as_str)).join(", ");
-    let firing = match firing.len().saturating_sub(MAX_NAMED_RULES) {
-        _ if firing.is_empty() => String::new(),
-        0 => format!(". Firing: {names}"),
-        more => format!(". Firing: {names} and {more} more"),
-    };
+    let names = list_up_to(MAX_NAMED_RULES, firing.iter().cloned());
+    let firing = if firing.is_empty() { String::new() } else { format!(". Firing: {names}") };
     let description = "tocsin rejects its pushes with 401 Unauthorized, so its alerts page no one. \
                        Give it a password that tocsin's --web.config.file accepts.";
     LabelSet::from_iter([
