@@ -229,8 +229,10 @@ impl CheckTask {
         let address = self.listeners.first().copied();
         let mut facts =
             Facts::collect(daemon, &self.handle.rejected, &self.options, address, *seen).await?;
-        let polled = daemon.prometheus.as_ref().and_then(|it| it.observed.borrow().denied_since);
         let CheckHandle { logins, poll_interval, .. } = &*self.handle;
+        let polled = daemon.prometheus.as_ref();
+        let polled =
+            polled.and_then(|it| it.observed.borrow().denied_since(facts.now, *poll_interval));
         facts.observed.rule_engine.splice(..0, logins.findings(polled, facts.now, *poll_interval));
         checker.evidence.logins = logins.stored();
         if let Some(heartbeat) = &mut self.heartbeat {

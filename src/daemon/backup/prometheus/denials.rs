@@ -61,8 +61,7 @@ mod tests {
 
             proof.record(Some(&BTreeMap::from([(URL.to_owned(), counters)])), now);
             update(&mut observed, &proof, denied_at);
-            let since =
-                observed.state.denials.and_then(|it| it.lockout(now, Duration::from_secs(15)));
+            let since = observed.denied_since(now, Duration::from_secs(15));
             result.push(if since.is_some() { '#' } else { '-' });
         }
         result

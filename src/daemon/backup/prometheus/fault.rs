@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::observation::{List, Observation};
-use crate::model::{LabelSet, format_duration, list_up_to};
+use crate::model::{LabelSet, Timestamp, format_duration, list_up_to};
 use crate::remote::prometheus::{ReadErrorKind, Rule, RuleHealth, RuleState};
 
 /// The last success of a rule with a longer interval may be from before an outage.
@@ -30,14 +30,19 @@ pub(super) enum Fault {
 
 impl Fault {
     /// `is_pushing` means that a push has arrived since the previous poll.
-    pub(super) fn find(observed: &Observation, is_pushing: bool) -> Option<Self> {
+    pub(super) fn find(
+        observed: &Observation,
+        is_pushing: bool,
+        now: Timestamp,
+        poll_interval: Duration,
+    ) -> Option<Self> {
         let state = &observed.state;
         // A URL that has never been ready is more likely a wrong setup than an outage.
         if state.ready_url != observed.url {
             return None;
         }
 
-        if observed.denied_since.is_some() && state.targets.has_only_own() {
+        if observed.denied_since(now, poll_interval).is_some() && state.targets.has_only_own() {
             let rules = observed.rules.as_deref().unwrap_or_default().iter();
             let firing =
                 rules.filter(|rule| rule.state == RuleState::Firing && rule.labels.is_some());
@@ -136,6 +141,7 @@ pub(crate) fn error_of_all(rules: &[Rule]) -> Option<&str> {
 mod tests {
     use super::super::observation::{ExpectedPush, State};
     use super::*;
+    use crate::remote::denials::Denials;
     use crate::remote::prometheus::ReadError;
 
     const URL: &str = "http://prometheus";
@@ -160,7 +166,9 @@ mod tests {
     fn faults(change: impl FnOnce(&mut Observation)) -> [Option<Fault>; 2] {
         let mut observed = firing();
         change(&mut observed);
-        [Fault::find(&observed, false), Fault::find(&observed, true)]
+        let now = Timestamp::from_unix(90, 0);
+        [false, true]
+            .map(|is_pushing| Fault::find(&observed, is_pushing, now, Duration::from_secs(15)))
     }
 
     fn unreadable(kind: ReadErrorKind) -> List {
@@ -225,7 +233,7 @@ mod tests {
         let lock_out = |it: &mut Observation| {
             let rule = |name, state| Rule { state, ..Rule::for_test(name, &[]) };
             it.rules = Ok([rule("A", RuleState::Firing), rule("B", RuleState::Inactive)].into());
-            it.denied_since = Some(crate::model::Timestamp::ZERO);
+            it.state.denials = Some(Denials::add(None, Timestamp::UNIX_EPOCH));
         };
         assert_eq!(faults(lock_out)[0], Some(Fault::LockedOut(["A".to_owned()].into())));
         let beside = |it: &mut Observation| {

@@ -136,8 +136,6 @@ pub(crate) struct Observation {
     pub(crate) is_proven: bool,
     /// The push URLs that Prometheus delivers to, while tocsin cannot connect or log in.
     pub(crate) locked_out: BTreeSet<String>,
-    /// Set while tocsin locks it out: the first 401 of its pushes.
-    pub(crate) denied_since: Option<Timestamp>,
     /// Set once a fault has lasted long enough for `RuleEngineSilent`.
     pub(crate) silent: Option<SilentRuleEngine>,
     /// When the last poll that read the rules began.
@@ -187,7 +185,6 @@ impl Observation {
             separate_pair: None,
             is_proven: state.has_accepted,
             locked_out: BTreeSet::new(),
-            denied_since: None,
             silent: None,
             refreshed_at: None,
             state,
@@ -284,6 +281,11 @@ impl Observation {
     /// delay, so for another rule engine the validity of its alerts decides.
     pub(crate) fn may_resend_after(&self, at: Timestamp) -> bool {
         self.lacking.is_empty() && self.resend_due_at > Some(at)
+    }
+
+    /// While tocsin locks Prometheus out: the first 401 of its pushes.
+    pub(crate) fn denied_since(&self, now: Timestamp, interval: Duration) -> Option<Timestamp> {
+        self.state.denials?.lockout(now, interval)
     }
 
     /// Includes tocsin's earlier runs.

@@ -66,7 +66,7 @@ impl Outage {
         let limit = scaled(SILENCE_DELAY, self.interval);
         // Counting a missing push only from then on leaves the other faults their whole delay.
         let is_early = observed.may_resend_after(clock::now() + limit);
-        let fault = Fault::find(observed, is_pushing);
+        let fault = Fault::find(observed, is_pushing, clock::now(), self.interval);
         let Some(fault) = fault.filter(|it| !(is_early && matches!(it, Fault::NoPush(_)))) else {
             self.fault_at = None;
             self.faults = None;

@@ -236,7 +236,6 @@ impl PrometheusTask {
         let Reader { observed, proof, .. } = &mut self.reader;
         denials::update(observed, proof, daemon.pushes.denied_at());
         let (now, denials) = (clock::now(), observed.state.denials);
-        observed.denied_since = denials.and_then(|it| it.lockout(now, self.interval));
 
         // `RuleEngineSilent` names the firing rules, so they must be current when it is raised or resent.
         let is_stale = observed.rules_read_at < Some(now - scaled(RETRY_DELAY, self.interval));
