@@ -1,6 +1,6 @@
 //! Local routes beside a backup or a named pager. The local receiver is `chat`, and the backup is `team`.
 
-use super::confirm::failing_pagers::{Setup, config, site};
+use super::confirm::site::{Setup, config, site};
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs};
 use super::stages::silence;
 use super::world::{MINUTE, NOTHING, World, upstream};

@@ -1,6 +1,6 @@
 //! tocsin's clock is set back while it confirms deliveries.
 
-use super::failing_pagers::{Setup, config, site};
+use super::site::{Setup, config, site};
 use crate::engine::tests::sim::{Answer, START, secs};
 use crate::engine::tests::world::{MINUTE, World};
 

@@ -1,82 +1,15 @@
-//! A failing pager under `--delivery.pagers`, with the notification log and without it.
+//! When a pager counts as failing, with the notification log and without it.
 
 use serde_json::json;
 
 use super::must_page::{route, routing};
+use super::site::{SETUPS, Setup, assert_paged_within, config, pages_for, site, sites, warnings};
 use super::storms::push_storm;
-use crate::confirm::{NoLog, Series, SeriesCounts};
-use crate::engine::tests::sim::{Answer, START, matcher, root, secs};
+use crate::confirm::{Series, SeriesCounts};
+use crate::engine::tests::sim::{Answer, START, root, secs};
 use crate::engine::tests::world::{Link, MINUTE, NOTHING, Views, World, labels_of};
-use crate::engine::{DeliveryInput, Input, PlanDefinition, RouteDefinition};
+use crate::engine::{DeliveryInput, Input};
 use crate::model::{IntegrationId, LogEntry, LogKey, NotifiedBy, Timestamp};
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Setup {
-    /// Two clustered Alertmanagers.
-    Log,
-    /// One, with clustering off.
-    Counters,
-}
-
-pub(super) const SETUPS: [Setup; 2] = [Setup::Log, Setup::Counters];
-
-/// The pager `team` is a webhook. `noise` and `Watchdog` go to `chat`, which has this type. The alert
-/// `apart` has a group of its own, and the others share one.
-pub(crate) fn config(chat: &str) -> PlanDefinition {
-    let routes = vec![route("name=~noise|Watchdog", "chat"), route("name=apart", "team")];
-    let mut definition = routing("team", routes);
-    // Alertmanager waits for a hung request until the flush ends.
-    definition.receivers[0].integrations[0].has_timeout = true;
-    definition.receivers[1].integrations[0].kind = chat.into();
-    definition
-}
-
-pub(crate) fn site(setup: Setup, definition: &PlanDefinition, answer: Answer) -> World {
-    println!("{setup:?}, {answer:?}");
-    quiet_site(setup, definition, answer)
-}
-
-/// Prints nothing, for a simulation.
-pub(super) fn quiet_site(setup: Setup, definition: &PlanDefinition, answer: Answer) -> World {
-    let mut world = World::new(definition, if setup == Setup::Log { 2 } else { 1 });
-    for alertmanager in &mut world.alertmanagers {
-        alertmanager.has_metrics = true;
-        alertmanager.is_clustered = setup == Setup::Log;
-    }
-    world.set_pagers("team/webhook");
-    world.confirm();
-    world.answer("team", answer);
-    world
-}
-
-/// Both setups, with the reads at the best and the worst moment. The pager has a series of its own.
-fn sites(answer: Answer) -> impl Iterator<Item = World> {
-    SETUPS.into_iter().flat_map(move |setup| {
-        [0, 55].into_iter().map(move |read_phase| {
-            let mut world = site(setup, &config("slack"), answer);
-            world.read_phase = read_phase;
-            world
-        })
-    })
-}
-
-pub(super) fn pages_for(world: &World, name: &str) -> usize {
-    world.sidecar.sent.iter().filter(|sent| sent.names().iter().any(|it| it == name)).count()
-}
-
-#[track_caller]
-pub(super) fn assert_paged_within(world: &mut World, name: &str, seconds: u64) {
-    assert_eq!(pages_for(world, name), 0);
-    world.wait(seconds);
-    assert_eq!(pages_for(world, name), 1, "{:?}", world.states(name));
-}
-
-/// The failing pagers' receivers, and the types of the other failing series.
-fn warnings(world: &World) -> Vec<String> {
-    let health = world.confirmer.health();
-    let pagers = health.failing.iter().map(|it| it.pager.receiver.to_string());
-    pagers.chain(health.failing_series.iter().map(|it| it.series.kind.to_string())).collect()
-}
 
 /// The integration tests assert the same of real Alertmanagers.
 #[test]
@@ -120,17 +53,6 @@ fn only_the_first_alert_has_to_show_that_the_pager_fails() {
             assert_paged_within(&mut world, "c", 10 + 90);
             assert!(world.reasons().iter().all(|it| it.contains("has not notified team")));
         }
-    }
-}
-
-#[test]
-fn an_inhibited_alert_is_paged_only_after_its_source_ends() {
-    for mut world in sites(Answer::Refuse) {
-        world.fire("source");
-        world.fire("a");
-        world.run(10);
-        world.resolve("source");
-        assert_paged_within(&mut world, "a", MINUTE + 90);
     }
 }
 
@@ -411,16 +333,6 @@ fn an_old_alert_is_paged_once_the_counters_become_readable() {
 }
 
 #[test]
-fn the_end_of_a_silence_is_noticed_within_a_minute() {
-    for mut world in sites(Answer::Ok) {
-        world.silence("a", 90);
-        world.fire("a");
-        world.wait(90 + MINUTE);
-        assert!(world.states("a")[0].starts_with("waiting"), "{:?}", world.states("a"));
-    }
-}
-
-#[test]
 fn a_failure_during_a_silence_does_not_count_after_it() {
     let mut world = site(Setup::Counters, &config("webhook"), Answer::Ok);
     world.silence("a", 8 * MINUTE);
@@ -478,92 +390,6 @@ fn a_sidecar_that_keeps_crashing_pages_once() {
 }
 
 #[test]
-fn an_alertmanager_that_always_dies_before_it_notifies_is_replaced_only_with_its_log() {
-    for (broken, pages, warnings) in [(None, 1, 0), (Some(Link::ClusterPort), 0, 1)] {
-        let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
-        world.alertmanagers[0].is_clustered = true;
-        world.alertmanagers[0].broken.extend(broken);
-        // An alert that is stranded at the very instant of a push waits for `group_wait`.
-        world.read_phase = 5;
-        // It waits for its peers for longer than it lives.
-        world.alertmanagers[0].sim.cluster.position = 2;
-        world.fire("a");
-        while world.elapsed() < 16 * MINUTE {
-            world.alertmanagers[0].restart(world.sidecar.now);
-            world.wait(10);
-            world.alertmanagers[0].started_at = None;
-            world.wait(15);
-        }
-        assert_eq!((world.alertmanagers[0].sim.sent.len(), pages_for(&world, "a")), (0, pages));
-        world.alertmanagers[0].restart(world.sidecar.now);
-        world.confirm();
-        let no_logs = world.confirmer.health().by_counters.into_values();
-        assert_eq!(no_logs.filter(|it| matches!(it, NoLog::Unreadable(_))).count(), warnings);
-    }
-}
-
-#[test]
-fn an_outage_pages_only_what_outlasts_a_long_group_wait() {
-    let mut definition = config("slack");
-    definition.routes[0].group_wait = Some(secs(10 * MINUTE));
-    for setup in SETUPS {
-        let mut world = site(setup, &definition, Answer::Ok);
-        world.kill_alertmanagers();
-        world.fire("a");
-        world.fire("b");
-        world.run(6);
-        world.resolve("a");
-        world.run(12);
-        assert_eq!(world.pages(), ["10:00 b"]);
-    }
-}
-
-fn inhibiting_many() -> PlanDefinition {
-    let mut definition = config("slack");
-    definition.inhibit_rules[0].target_matchers = vec![matcher("name=many")];
-    definition.routes.push(route("name=source", "null"));
-    definition
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_storm_of_one_name_makes_one_complete_page() {
-    for setup in SETUPS {
-        let mut world = site(setup, &config("slack"), Answer::Refuse);
-        push_storm(&mut world, "Many", "many", 0..5000);
-        assert_paged_within(&mut world, "many", 10 + 90);
-        assert_eq!(world.sidecar.sent[0].names().len(), 5000);
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn an_alert_is_paged_without_the_inhibited_storm_of_its_name() {
-    for setup in SETUPS {
-        let mut world = site(setup, &inhibiting_many(), Answer::Refuse);
-        world.fire("source");
-        push_storm(&mut world, "a", "many", 0..1200);
-        world.fire("a");
-        world.run(3);
-        assert_eq!(world.pages(), ["1:15 a"]);
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_storm_that_another_prometheus_inhibits_is_unknown() {
-    for setup in SETUPS {
-        let mut world = site(setup, &inhibiting_many(), Answer::Ok);
-        world.fire_elsewhere("source");
-        push_storm(&mut world, "Many", "many", 0..1200);
-        world.run(9);
-        assert_eq!(world.pages(), NOTHING);
-        let reasons = world.confirmer.states().unknown_reasons();
-        assert_eq!((reasons.len(), world.confirmer.health().unlisted), (1, reasons));
-    }
-}
-
-#[test]
 fn another_groups_delivery_does_not_excuse_a_later_failure() {
     for mut world in sites(Answer::Ok) {
         world.fire("a");
@@ -578,20 +404,6 @@ fn another_groups_delivery_does_not_excuse_a_later_failure() {
 }
 
 #[test]
-fn the_counters_take_over_after_a_deadline_without_the_log() {
-    let mut world = site(Setup::Log, &config("slack"), Answer::Ok);
-    world.fire("a");
-    world.run(2);
-    world.alertmanagers.iter_mut().for_each(|it| it.broken = [Link::ClusterPort].into());
-    world.answer("team", Answer::Refuse);
-    world.fire("b");
-    world.run(9);
-    assert_eq!(world.states("b"), ["unknown: the cluster port is unreachable"]);
-    assert_paged_within(&mut world, "b", MINUTE);
-    assert_eq!(world.states("a"), ["confirmed at 0:30"]);
-}
-
-#[test]
 fn without_the_log_a_short_outage_repeats_no_page_that_had_a_success() {
     let mut world = site(Setup::Counters, &config("slack"), Answer::Ok);
     world.fire("a");
@@ -602,22 +414,6 @@ fn without_the_log_a_short_outage_repeats_no_page_that_had_a_success() {
     world.fire("b");
     world.run(25);
     assert_eq!(world.pages(), ["24:00 b"]);
-}
-
-#[test]
-fn the_fastest_unmuted_route_to_a_pager_sets_the_deadline() {
-    for (intervals, page) in [(vec![], "1:15 a"), (vec!["noon".into()], "10:50 a")] {
-        let fast = RouteDefinition {
-            continues: true,
-            mute_time_intervals: intervals,
-            ..route("name=a", "team")
-        };
-        let slow = RouteDefinition { group_wait: Some(secs(600)), ..route("name=~a", "team") };
-        let mut world = site(Setup::Log, &routing("team", vec![fast, slow]), Answer::Refuse);
-        world.fire("a");
-        world.run(12);
-        assert_eq!(world.pages(), [page]);
-    }
 }
 
 #[test]
@@ -636,59 +432,6 @@ fn a_restart_does_not_blame_the_pager_that_works() {
     world.answer("team", Answer::Ok);
     world.run(30);
     assert!(!world.is_overdue("noise"));
-}
-
-/// At 1:00, `b` joins a paged group that is flushed again at 5:30.
-fn with_waiting_alert(chat: &str) -> World {
-    let mut world = site(Setup::Log, &config(chat), Answer::Ok);
-    world.fire("a");
-    world.run(1);
-    world.fire("b");
-    world
-}
-
-#[test]
-fn a_restart_of_tocsin_does_not_postpone_the_deadline() {
-    let mut world = with_waiting_alert("webhook");
-    world.answer("team", Answer::Refuse);
-    world.run(7);
-    world.kill_sidecar();
-    assert_paged_within(&mut world, "b", 2 * MINUTE);
-}
-
-#[test]
-fn a_silence_while_tocsin_was_down_restarts_the_deadline() {
-    let mut world = with_waiting_alert("webhook");
-    world.run(5);
-    world.silence("b", 6 * MINUTE);
-    world.restart_sidecar(2 * MINUTE);
-    world.run(12);
-    assert_eq!((world.states("b"), world.pages()), (vec!["confirmed at 10:30".into()], vec![]));
-}
-
-#[test]
-fn a_suspended_host_gives_alertmanager_its_time_again() {
-    let mut world = with_waiting_alert("webhook");
-    world.run(2);
-    // Alertmanager's timers stand still too, so its flush comes late.
-    world.alertmanagers.iter_mut().for_each(|it| it.is_frozen = true);
-    world.sidecar.freeze(secs(150));
-    world.run(9);
-    assert_eq!((world.states("b"), world.pages()), (vec!["waiting until 12:00".into()], vec![]));
-}
-
-#[test]
-fn only_a_recent_delivery_spares_a_failing_pager_its_short_deadline() {
-    // A rate-limited pager rejects one request, and has just accepted another.
-    for (delivered_at, page) in [(2, "5:50 b"), (4, "6:40 b")] {
-        let mut world = with_waiting_alert("slack");
-        world.run(delivered_at);
-        world.fire("apart");
-        world.run(5);
-        world.answer("team", Answer::Refuse);
-        world.run(9);
-        assert_eq!(world.pages(), [page]);
-    }
 }
 
 #[test]

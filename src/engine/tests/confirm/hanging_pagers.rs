@@ -1,7 +1,7 @@
 //! A notification that stays unfinished, as behind a firewall.
 
-use super::failing_pagers::{Setup, assert_paged_within, config, site};
 use super::pager_simulation::{cluster, two_pagers};
+use super::site::{Setup, assert_paged_within, config, site};
 use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{Answer, matcher, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, World};

@@ -1,6 +1,6 @@
 //! A polled Prometheus, which also pushes to the Alertmanager itself.
 
-use super::failing_pagers::{Setup, config, site};
+use super::site::{Setup, config, site};
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::world::{Link, MINUTE, NOTHING, Views, World, transcript};
 

@@ -1,7 +1,7 @@
 //! What the history is told about a firing that no log entry confirms.
 
-use super::failing_pagers::{Setup, config, site};
 use super::must_page::{route, routing};
+use super::site::{Setup, config, site};
 use crate::engine::Report;
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::world::{Link, World};

@@ -1,7 +1,7 @@
 //! No log, and the pager `team` has the same type as `chat`, so that Alertmanager counts them together.
 
-use super::failing_pagers::{Setup, assert_paged_within, config, pages_for, site};
 use super::must_page::routing;
+use super::site::{Setup, assert_paged_within, config, pages_for, site};
 use super::storms::push_storm;
 use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{Answer, START, root, secs};

@@ -1,7 +1,7 @@
 //! Whose failure it is when a pager shares its series, and the log has to tell.
 
-use super::failing_pagers::{SETUPS, Setup, assert_paged_within, site};
 use super::must_page::{route, routing, set_flags};
+use super::site::{SETUPS, Setup, assert_paged_within, site};
 use super::storms::{by_name, push_storm};
 use crate::engine::PlanDefinition;
 use crate::engine::tests::sim::{Answer, RULE_LINK, START, receiver, secs};

@@ -2,8 +2,8 @@
 
 use crate::check::SimulatedCheck;
 use crate::engine::persist::legacy::v13;
-use crate::engine::tests::confirm::failing_pagers::{SETUPS, Setup, config, site};
 use crate::engine::tests::confirm::must_page::{route, routing};
+use crate::engine::tests::confirm::site::{SETUPS, Setup, config, site};
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::world::{MINUTE, Views, World};
 use crate::engine::{PlanDefinition, RouteDefinition};

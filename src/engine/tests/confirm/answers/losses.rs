@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::told::{batches, told_names};
 use crate::engine::RouteDefinition;
-use crate::engine::tests::confirm::failing_pagers::{Setup, config, pages_for, site};
 use crate::engine::tests::confirm::must_page::route;
+use crate::engine::tests::confirm::site::{Setup, config, pages_for, site};
 use crate::engine::tests::sim::{Answer, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, Views, World, alert};
 use crate::model::{PageOutcome, utc};

@@ -1,8 +1,8 @@
 //! What the backup is told of missed pages.
 
 use crate::engine::persist::legacy::v9;
-use crate::engine::tests::confirm::failing_pagers::{Setup, config, site};
 use crate::engine::tests::confirm::must_page::{route, routing};
+use crate::engine::tests::confirm::site::{Setup, config, site};
 use crate::engine::tests::sim::{Answer, START, Sent, matcher, receiver, secs};
 use crate::engine::tests::stages::silence;
 use crate::engine::tests::world::{MINUTE, NOTHING, World, alert, selectors};

@@ -1,7 +1,7 @@
 //! The outcome and the reason in ordinary situations, with the log and without it.
 
-use crate::engine::tests::confirm::failing_pagers::{SETUPS, Setup, config, site};
 use crate::engine::tests::confirm::must_page::{route, routing};
+use crate::engine::tests::confirm::site::{SETUPS, Setup, config, site};
 use crate::engine::tests::sim::{Answer, START, secs};
 use crate::engine::tests::world::{MINUTE, Views, World};
 use crate::engine::{DeliveryInput, Input, PlanDefinition};

@@ -4,7 +4,7 @@ use super::checker::Totals;
 use super::run::Run;
 use super::told::check_incidents;
 use super::verdict::{Objection, Violation};
-use crate::engine::tests::confirm::failing_pagers::{Setup, config, quiet_site};
+use crate::engine::tests::confirm::site::{Setup, config, quiet_site};
 use crate::engine::tests::sim::{Answer, secs};
 use crate::engine::tests::world::{MINUTE, STEP};
 use crate::model::PageOutcome::{BackupPaged, Paged};

@@ -1,6 +1,6 @@
 //! A rule with `$value` in a label, which replaces its alert at each evaluation.
 
-use crate::engine::tests::confirm::failing_pagers::{SETUPS, Setup, config, site};
+use crate::engine::tests::confirm::site::{SETUPS, Setup, config, site};
 use crate::engine::tests::sim::{Answer, RULE_LINK, labels, root, secs};
 use crate::engine::tests::world::{MINUTE, NOTHING, World, alert};
 use crate::model::Alert;

@@ -3,7 +3,7 @@
 mod aftermath;
 mod orders;
 
-use super::failing_pagers::pages_for;
+use super::site::pages_for;
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::world::{DEADLINE, Disturbance, Episode, World};
 
