@@ -1,5 +1,12 @@
-//! Takes one state of an alert to every part of the engine. A push, a replay and a merge share this
-//! path.
+//! Stores one state of an alert, and passes it on: to the ledger, which records it as pending for
+//! each Alertmanager, to the aggregation groups, and to the backup.
+//!
+//! A live push, the replay of its journal record and a merge of two journals all use this function.
+//! If they differed, a restart would not reproduce the state.
+//!
+//! A *root* is the route tree of one file: the `alertmanager.yml`, or the local routes. Each root
+//! gets the alert with its own end: see `store::ends`. An *event* is an alert that no rule engine
+//! resends, such as a cron job's.
 
 use std::sync::Arc;
 
@@ -76,7 +83,8 @@ impl Engine {
         Origins { polled, switches: &self.limits.switches }.classify(&mut self.alerts, put);
     }
 
-    /// Returns true if the push is the resolve of a firing that tocsin has missed.
+    /// Makes the push pending for the Alertmanagers. Returns true if it resolves a firing that tocsin
+    /// never received, as during its own downtime.
     fn make_due_for_alertmanagers(&mut self, put: &PutResult) -> bool {
         let Some(stored) = self.alerts.at(put.slot).filter(|it| it.origin != Origin::Backup) else {
             return false;

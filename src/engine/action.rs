@@ -1,4 +1,8 @@
 //! What the engine asks its caller to do.
+//!
+//! The engine does no I/O, so that a replay of the journal decides the same. It queues an
+//! [`Action`] for each request, gossip message and log line instead. In *shadow mode*, tocsin
+//! decides everything but sends no notification.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! This instance's position in the cluster.
+//!
+//! As in Alertmanager, each peer waits for those before it, and then skips what they have sent. A
+//! cluster has *settled* once its number of peers has stopped changing after startup.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,5 +1,11 @@
 //! Why an alert's page waits, or is sent again. The engine reports this when it decides, so that
 //! `explain` does not have to work it out afterwards.
+//!
+//! Suppose that an alert fires at 03:01 and is sent at 03:05:30. The times do not show whether it
+//! waited for `group_interval`, for a peer or for a rate limit.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. A group's *tick* is
+//! the time at which it is due to flush.
 
 use std::sync::Arc;
 

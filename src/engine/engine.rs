@@ -1,5 +1,10 @@
 //! The engine's state and its accessors. `handle` applies inputs to it, and `poll` fires its
 //! timers.
+//!
+//! The *ledger* records what each Alertmanager has accepted, and what is pending for it. The
+//! *backup* is the receiver that tocsin pages when Alertmanager does not. *Local delivery* is the
+//! built-in Alertmanager: its groups, silences and notification log. A *sweep* is the store's
+//! garbage collection, once a minute.
 
 use super::action::Action;
 use super::backup::state::Backup;

@@ -1,4 +1,12 @@
 //! Applies inputs to the engine and produces their journal records.
+//!
+//! After a crash, tocsin replays those records to rebuild its state. So each input first fires the
+//! timers that are due, as its replay will, and returns a record only if it has changed something
+//! durable.
+//!
+//! The *ledger* records what each Alertmanager has accepted, and what is pending for it. *Local
+//! delivery* is the built-in Alertmanager, and its *plan* is the compiled configuration. The
+//! methods `backup_on_*` tell the code that pages the backup what has happened.
 
 use std::sync::Arc;
 

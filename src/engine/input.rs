@@ -1,4 +1,10 @@
 //! The engine's input, and the result of handling it.
+//!
+//! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers.
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. To *confirm* a
+//! delivery, tocsin reads the Alertmanagers' notification logs in *rounds*. The *polled* rule
+//! engine is that of `--prometheus.url`. An *event* is an alert that no rule engine resends, such
+//! as a cron job's.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -38,10 +44,11 @@ pub enum Input {
         /// come straight from a rule engine.
         path: Option<Arc<str>>,
     },
-    /// Like [`Self::Alerts`], from a sender on the Unix socket. It has no other path.
+    /// Like [`Self::Alerts`], from a sender on the Unix socket. Such a sender does not also push to
+    /// the Alertmanagers.
     SocketAlerts(Vec<Alert>),
-    /// The polled rule engine has dropped these alerts, and no one else sends them. Each has the push
-    /// that was judged.
+    /// The polled rule engine no longer has these alerts, and no one else sends them. So their
+    /// timeout grace ends, unless they have been pushed since the state with this sequence number.
     GraceEnded(Vec<(AlertId, Sequence)>),
     /// A person has resolved these alerts. This follows their push.
     Withdrawn(Vec<AlertId>),
@@ -65,7 +72,7 @@ pub enum Input {
         /// Whether the request was accepted by something that notifies.
         accepted: bool,
     },
-    /// The forwarder has found a new process, and is about to refill it.
+    /// The forwarder has found a new process, and is about to resend the firing alerts to it.
     Restarted {
         destination: Destination,
         /// By the Alertmanager's clock. After a failover, it is the time of the discovery.

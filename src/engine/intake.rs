@@ -1,4 +1,12 @@
 //! Accepts pushed alerts, and raises alerts about rule engines that have stopped pushing.
+//!
+//! A rule engine that restarts stops resending its alerts for some minutes, so they would time out
+//! and resolve falsely. Intake therefore adds a *grace*, by which an alert keeps firing after its
+//! `endsAt`: 15m by default.
+//!
+//! By default, the Alertmanagers get the longer `endsAt` only if tocsin is the alert's *only path*,
+//! which means that its sender does not also push to them. The *polled* rule engine is that of
+//! `--prometheus.url`.
 
 use std::sync::Arc;
 

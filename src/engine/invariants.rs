@@ -1,5 +1,9 @@
 //! The accounting invariants, which debug builds check after every input: each accepted change is
 //! pending or has exactly one outcome.
+//!
+//! A *change* is an alert that starts to fire or resolves. Its outcome is counted once for each
+//! Alertmanager and integration, for example as delivered or muted. A change that vanished from
+//! those counts would be a page that is lost unnoticed.
 
 use super::engine::Engine;
 

@@ -1,4 +1,11 @@
-//! Fires the engine's timers: sweeps, the backup, and the groups.
+//! Fires the engine's timers when its caller *polls* it.
+//!
+//! There are three kinds: the store's garbage collection once a minute (a *sweep*), the timers that
+//! page the backup, and the aggregation groups' flushes. They fire in the order in which they are
+//! due, each as of its own time, so that a late poll decides as a punctual one does.
+//!
+//! Comparing 10,000 alerts with a new silence can take seconds. That work is done in slices, and a
+//! group whose alerts are not done yet is postponed.
 
 use std::time::Duration;
 

@@ -1,5 +1,8 @@
 //! Reports of the engine's decisions, from which the history and the debug log are written. They
 //! never influence a decision, and are not built while reporting is off.
+//!
+//! A firing's *facts* are what is recorded of its routes and deliveries. The *plan* is the compiled
+//! configuration. The *event recorder* is Alertmanager's feature of that name.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! Drives an engine on a virtual clock, for `tocsin test`, `tocsin replay` and the tests.
+//!
+//! The engine has no clock, so a day of alerts can be played in milliseconds: the driver jumps from
+//! one timer or scheduled input to the next.
 
 use std::collections::VecDeque;
 

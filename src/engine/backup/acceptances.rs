@@ -6,6 +6,9 @@
 //!
 //! The last accepted request shows that an Alertmanager is running, and may have paged, even if
 //! tocsin cannot read its log.
+//!
+//! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers.
+//! The *ledger* records what each Alertmanager has accepted, and what is pending for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,9 @@
-//! What Alertmanager's notification counters have shown about one firing at one integration.
-//! `src/confirm/failing/without_log.rs` has the rules.
+//! What Alertmanager's notification counters have shown while one firing waited for one
+//! integration.
+//!
+//! With clustering off, tocsin cannot read Alertmanager's notification log, and has only those
+//! counters as evidence. One failed request may be a blip. Two that are a flush apart count against
+//! the page. `src/confirm/failing/without_log.rs` has the rules.
 //!
 //! Records and snapshots store these types, so they are part of the journal format.
 

@@ -2,6 +2,9 @@
 //!
 //! A restarted tocsin cannot tell from the counters when they rose. Without the stored pagers,
 //! another page would have to be missed before it noticed a broken one again.
+//!
+//! A *pager* is an integration that wakes a person. An *entry* is one item of
+//! `alerting.alertmanagers`, with the Alertmanagers that it discovers.
 
 use std::collections::BTreeMap;
 

@@ -3,6 +3,11 @@
 //! A round waits for the network, so it runs outside the engine, on this copy. The copy is taken
 //! before the round's requests. Otherwise an alert could be accepted after Alertmanager had listed
 //! its alerts, and would seem to be missing there.
+//!
+//! *Confirmation* checks that Alertmanager has delivered each alert. A *round* is one read of the
+//! Alertmanagers' notification logs and counters. An alert that is not delivered by its deadline is
+//! *overdue*. An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it
+//! discovers. A *pager* is an integration that wakes a person.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -3,6 +3,12 @@
 //!
 //! A live input and the replay of its journal record call the same hook, so that a restart
 //! reproduces the backup's state.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. The *ledger* records
+//! what each Alertmanager has accepted, and what is pending for it. A firing's *facts* are what is
+//! recorded of its routes and deliveries. Its *outcome*, such as Paged or Missed, is judged from
+//! them. An *awaited event* is a one-off alert, such as a cron job's, that keeps firing until its
+//! page has arrived.
 
 use std::sync::Arc;
 use std::time::Duration;

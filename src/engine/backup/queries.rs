@@ -4,6 +4,10 @@
 //! Five longer queries are with their subjects: `forwarded` in its own module, `paging_failures` in
 //! `outcome::paging_failures`, `untold_misses` in `missed::untold`, and
 //! `explain_to_backup` and `explain_backup_reports` in `need::reason`.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. A *round* is one read
+//! of the Alertmanagers' notification logs and counters. An *outcome* says whether a firing was
+//! paged or missed.
 
 use super::need::overdue::OverdueChanges;
 use super::pagers::paging::Paging;

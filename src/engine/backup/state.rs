@@ -2,6 +2,10 @@
 //!
 //! Two more parts are in `LocalDelivery`: `needs`, which tells every flush which alerts need the
 //! backup, and `direct`, which says where Prometheus sends alerts itself.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. A firing's *facts*
+//! are what is recorded of its routes and deliveries. Its *outcome*, such as Paged or Missed, is
+//! judged from them. An *event* is an alert that no rule engine resends, such as a cron job's.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

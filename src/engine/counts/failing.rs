@@ -1,4 +1,8 @@
-//! Updates whether an integration is failing, from receiver tests, stored results and time.
+//! Tracks whether an integration is failing, for `tocsin check` and the web UI.
+//!
+//! An integration is *failing* from a failed request until its next success. Real notifications may
+//! be weeks apart. So the periodic tests of `receiver_tests` count too, the last result outlasts a
+//! restart, and a failure expires once nothing is retried.
 
 use std::time::Duration;
 

@@ -1,5 +1,9 @@
 //! Accounting for local delivery: each change of an alert is pending once per integration, until it
 //! gets exactly one outcome.
+//!
+//! A *change* is an alert that starts to fire or resolves. Its outcome is, for example, delivered,
+//! muted, or superseded by the next change. Metrics and debug builds use these counts to show that
+//! no change is lost.
 
 use crate::engine::routing::integration_set::IntegrationSet;
 use crate::model::{Balance, ChangeOutcome};

@@ -3,6 +3,9 @@
 //! Pushes keep changing the group while a flush waits for peers or for retries. Suppose that an
 //! alert is sent as firing at 03:00, and resolves before the response arrives. The log entry must
 //! list what was sent, or the resolve would never follow. So a flush works on a copy.
+//!
+//! A *tick* is the time at which a group is due to flush. An alert is *restored* if it was read
+//! from disk at startup, and has not been pushed since.
 
 use std::sync::Arc;
 

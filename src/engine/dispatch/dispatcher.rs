@@ -5,6 +5,11 @@
 //! waits for it to end. An empty group is removed, and the next alert creates a new one.
 //!
 //! All timers are in one queue, ordered by time and then by the age of the group.
+//!
+//! A *tick* is the time at which a group is due to flush. Beyond
+//! `--dispatch.max-aggregation-groups`, a new group waits until it is *admitted*. A *derived* group
+//! belongs to an escalation rule. An *orphan* is an alert that a reload has routed elsewhere, and
+//! that stays in its old group until its resolve is sent.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;

@@ -3,6 +3,9 @@
 //! A poll can come late, and a replay of the journal fires hours of timers at once. Both must
 //! decide as a punctual run did. So each timer fires as of its own time: a tick that is due at
 //! 03:00:30 sees that time, even if the poll is at 03:00:32.
+//!
+//! *Local delivery* is the built-in Alertmanager. A *tick* is the time at which one of its groups
+//! is due to flush.
 
 use super::flush::Phase;
 use super::group::AggregationGroup;

@@ -1,5 +1,12 @@
 //! The state of a running flush. The `pipeline` module advances it.
 //!
+//! Alertmanager keeps this state in a goroutine, which blocks while it waits. The engine cannot
+//! block, so a flush is data. It has a copy of the group's alerts, the *batch*, and one *run* for
+//! each integration, which is that integration's notification with its retries. A request is
+//! *unconfirmed* if it got no response, and so may have arrived.
+//!
+//! A run's *ticket* is its place in the integration's queue, the *lane*.
+//!
 //! Snapshots store these types, so the order of fields and the names of variants are part of the
 //! journal format.
 

@@ -1,6 +1,12 @@
 //! An aggregation group: alerts that are notified together.
 //!
 //! A group is identified by its route's key, its receiver and its group labels.
+//!
+//! Its *tick* is the time at which it is next due to flush. A *change* is an alert that starts to
+//! fire or resolves, and is *pending* for an integration until that has been told. A request is
+//! *unconfirmed* if it got no response. An alert is *restored* if it was read from disk at startup,
+//! and has not been pushed since. The *backup* is the receiver that tocsin pages when Alertmanager
+//! does not.
 
 use std::collections::HashSet;
 use std::sync::Arc;

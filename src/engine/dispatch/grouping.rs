@@ -3,6 +3,9 @@
 //! Each alert joins one group under every route that it matches. A route with `group_by: ['...']`
 //! can turn a storm into one group per alert. Beyond the group limit, a new group therefore waits
 //! until it is *admitted*, and does not flush before that.
+//!
+//! A *root* is the route tree of one file: the `alertmanager.yml`, or the local routes. An alert is
+//! *restored* if it was read from disk at startup, and has not been pushed since.
 
 use std::sync::Arc;
 use std::time::Duration;

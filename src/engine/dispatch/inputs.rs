@@ -1,4 +1,9 @@
-//! Applies a `DeliveryInput`.
+//! Applies an input to the built-in Alertmanager: a receiver's response, a peer's silence or log
+//! entry, a change of the cluster, or a step of the clock.
+//!
+//! Each function returns whether durable state has changed, because only such inputs are written to
+//! the journal. An alert is *restored* if it was read from disk at startup, and has not been pushed
+//! since.
 
 use std::sync::Arc;
 

@@ -3,6 +3,10 @@
 //! The engine passes on each alert in the step that accepts it. Side effects queue up for
 //! [`LocalDelivery::next_action`], and timers fire in [`LocalDelivery::fire`]. Without a plan there
 //! are no groups.
+//!
+//! *Local delivery* is tocsin's built-in Alertmanager. The *plan* is the compiled configuration.
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. *Local routes* get
+//! every alert, beside the Alertmanagers.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;

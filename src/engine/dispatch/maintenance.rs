@@ -1,4 +1,8 @@
 //! Periodic garbage collection of silences and log entries.
+//!
+//! As in Alertmanager, it runs every `--data.maintenance-interval`. A notification log entry is the
+//! only evidence that an incident is open, so two kinds outlast their expiry: all entries just
+//! after a startup, and those of the backup's open incidents.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,8 +27,8 @@ impl LocalDelivery {
         }
     }
 
-    /// Renews the log entries of open backup incidents that would expire before `next`. A covered
-    /// alert causes no repeats, so nothing else keeps its entry.
+    /// Renews the log entries of open backup incidents that would expire before `next`. An alert
+    /// that is left to Alertmanager again causes no repeats, so nothing else keeps its entry.
     fn renew_backup_entries(&mut self, now: Timestamp, next: Timestamp) {
         let retention = self.options().retention;
         let is_open = |group: &&AggregationGroup| {

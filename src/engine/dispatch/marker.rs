@@ -1,4 +1,7 @@
 //! What the last flush found: each alert's state, and the time intervals that muted the group.
+//!
+//! This is Alertmanager's *marker*. The API and the metrics read it, so that they need not evaluate
+//! the mutes again.
 
 use std::sync::Arc;
 

@@ -1,5 +1,12 @@
-//! An alert in an aggregation group, and what each integration knows about it. `receipts` reads
-//! those records.
+//! An alert in an aggregation group, and what each integration of the group's receiver knows about
+//! it.
+//!
+//! The notification log is not enough for that. Suppose that an alert pages, and is then silenced:
+//! the next log entry leaves it out, although its incident is still open. So each member has sets
+//! of integrations, from which `receipts` decides what to send.
+//!
+//! An alert is *restored* if it was read from disk at startup, and has not been pushed since. An
+//! *event* is an alert that no rule engine resends, such as a cron job's.
 
 use std::sync::Arc;
 

@@ -1,5 +1,8 @@
 //! The notification log: the last notification of each group to each integration. The dedup stage
 //! reads it, peers exchange it, and it survives restarts.
+//!
+//! In *shadow mode*, tocsin logs what it would have sent. A *derived group* is one that an
+//! escalation rule has created.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};

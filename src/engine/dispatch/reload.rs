@@ -8,6 +8,10 @@
 //! routes no longer lead to. If an integration that still exists was sent an alert as firing, or is
 //! being sent it, the alert stays as an orphan until its resolve is sent. That way no incident is
 //! left open.
+//!
+//! The *plan* is the compiled configuration. A *root* is the route tree of one file: the
+//! `alertmanager.yml`, or the local routes. An alert is *restored* if it was read from disk at
+//! startup, and has not been pushed since. A group is *held* while its receiver's file is invalid.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;

@@ -4,6 +4,10 @@
 //! `endsAt` has passed by then, and every group's tick is overdue. To flush them at once would
 //! resolve alerts that still fire. So a group with nothing pending waits for its next push, or for
 //! the end of the grace period (`store::restart_grace`).
+//!
+//! A *tick* is the time at which a group is due to flush. A *clock gap* is a time in which the
+//! process was suspended. An alert is *restored* if it was read from disk at startup, and has not
+//! been pushed since. An *event* is an alert that no rule engine resends, such as a cron job's.
 
 use std::sync::Arc;
 use std::time::Duration;

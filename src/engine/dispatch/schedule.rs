@@ -3,6 +3,9 @@
 //! All timers are in one sorted queue, so that the next one is found without visiting every group.
 //! A time that changed only in its group would fire at its old value, or never. So every change of
 //! a tick or a flush goes through these methods.
+//!
+//! A *tick* is the time at which a group is due to flush. A *run* is one flush's notification to
+//! one integration, with its retries.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! Applies silence changes from users and peers, and gossips them.
+//!
+//! Besides its own silences, tocsin has *copies* of the Alertmanagers', so that they also mute its
+//! own receivers.
 
 use std::sync::Arc;
 use std::time::Duration;

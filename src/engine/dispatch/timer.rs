@@ -1,4 +1,8 @@
 //! The timers of a group: its tick, its escalation check, and the waits and deadline of its flush.
+//!
+//! The *tick* is the time at which the group is due to flush. The timers are computed from the
+//! group's state, so that the dispatcher can add them to its sorted queue and later remove exactly
+//! the same ones.
 
 use super::flush::{Flush, Phase, RunState};
 use super::group::{AggregationGroup, GroupSlot};

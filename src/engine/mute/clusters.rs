@@ -3,6 +3,10 @@
 //!
 //! Replicas are often listed in an entry each. A dead one lists no new silence, and must not count
 //! as a second cluster that has not silenced the alert.
+//!
+//! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers. A
+//! silence's *owners* are the entries whose Alertmanagers have listed it. The *plan* is the
+//! compiled configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

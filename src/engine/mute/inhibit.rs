@@ -3,6 +3,10 @@
 //! Every source is kept, grouped by its `equal` labels, so that one that resolves or is removed
 //! does not hide another that still fires. Source and target matchers are indexed, so an alert is
 //! only checked against the rules that may match it.
+//!
+//! A *root* is the route tree of one file: the `alertmanager.yml`, or the local routes. Its rules
+//! mute only its own routes. An alert is *restored* if it was read from disk at startup, and has
+//! not been pushed since.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

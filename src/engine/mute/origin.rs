@@ -2,6 +2,11 @@
 //!
 //! A silence keeps its origin when tocsin's configuration changes. Otherwise adding a backup would
 //! turn one host's maintenance silence into a silence for every host.
+//!
+//! A silence is local, a *copy* of an Alertmanager's, or a *handover*. A handover is made in a
+//! tocsin that has a backup, usually while Alertmanager is down. tocsin creates it in the
+//! Alertmanagers when it can, so that they do not page on their return. An *entry* is one item of
+//! `alerting.alertmanagers`, with the Alertmanagers that it discovers.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,6 +4,10 @@
 //! of that silence must not mute the backup, or no one is paged. So copies mute an alert only if
 //! they cover one entry that receives it, and every entry that may page for it. Each is matched on
 //! the labels that are sent there.
+//!
+//! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers. A
+//! *copy* is a silence that tocsin has read from one. A *handover* is one that was made in tocsin,
+//! and is to be created in the Alertmanagers.
 
 #[cfg(test)]
 mod tests;

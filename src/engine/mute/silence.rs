@@ -6,6 +6,10 @@
 //!
 //! Silences are written to disk in the journal's records and snapshots. See `delivery_record.rs`
 //! and `delivery_snapshot.rs` in `src/engine/persist/`.
+//!
+//! The store also has *copies* of the Alertmanagers' silences. Their *owners* are the items of
+//! `alerting.alertmanagers` that have them. An *acknowledgement* is stored as a silence with a
+//! special annotation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,8 @@
 //! The table of silences, indexed by id and by their matchers. Views share it with the engine.
+//!
+//! Each silence has a *number*, in order of arrival. An alert remembers up to which number it has
+//! been compared, so a flush compares it only with newer silences. An *acknowledgement* is stored
+//! as a silence, but only stops repeats and escalations.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap};

@@ -1,4 +1,8 @@
-//! The snapshot sections of the backup. Each is one value, and is absent while that is empty.
+//! Writes and reads the snapshot sections of the code that pages the backup.
+//!
+//! A snapshot is the engine's whole state on disk, in numbered sections. Each of these is one
+//! MessagePack value, and is absent while that is empty. Without them, a tocsin that restarts
+//! during an outage would forget which alerts Alertmanager had already paged.
 
 use serde::Serialize;
 

@@ -1,4 +1,8 @@
 //! The journal records of local delivery: plans, silences, notification log entries and timers.
+//!
+//! *Local delivery* is the built-in Alertmanager, and a *plan* is its compiled configuration. A
+//! restart replays these records through the engine, so they hold inputs. A decision is recorded
+//! only if a replay could not repeat it.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,9 @@
 //! The snapshot section that holds the aggregation groups and their running flushes.
+//!
+//! A restart must keep each group's timers and what its integrations have been told, or it would
+//! repeat pages and lose resolves. A group refers to its alerts by ID and to its route by index,
+//! because the snapshot has both in other sections. Fields are stored by position, so new ones go
+//! at the end of a tuple.
 
 use std::collections::HashSet;
 use std::sync::Arc;

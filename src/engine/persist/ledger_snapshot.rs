@@ -1,4 +1,9 @@
-//! The snapshot's section with what the ledger knows besides each alert's progress.
+//! Writes and reads the snapshot section with the rest of the forwarding ledger.
+//!
+//! The *ledger* records what is pending for each Alertmanager, or *destination*. Most of that is
+//! stored with each alert. This section has what few alerts need: the firings and events that an
+//! Alertmanager may not have flushed yet, and that tocsin may have to send again. In memory they
+//! are keyed by slot, and here by alert ID, because slots change in a restart.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
 //! The kinds of records, and the header that starts each record.
+//!
+//! A record is one input of the engine in the journal. `record` describes each kind's content. The
+//! numbers are stored, so none is ever changed or reused.
 
 use super::codec::{VERSION, Writer};
 use crate::model::Timestamp;

@@ -1,4 +1,9 @@
 //! Recovery: applies the journal's records to the engine.
+//!
+//! The engine is deterministic, so the last snapshot and the records after it rebuild the state
+//! from before a crash. Each record is an input with its time. The timers that were due before it
+//! fire first, as they did then, and the requests that they cause are discarded. The *plan* is the
+//! compiled configuration.
 
 use std::sync::Arc;
 

@@ -1,4 +1,8 @@
-//! The `alert_relabel_configs` of each `alertmanagers` entry, which the backup evaluates.
+//! What the engine knows of each *entry*: one item of `alerting.alertmanagers`.
+//!
+//! An entry's `alert_relabel_configs` can change or drop an alert before its Alertmanagers get it.
+//! tocsin applies the same rules to find out whether those Alertmanagers should page for the alert,
+//! and whether their silences match it.
 
 use std::sync::Arc;
 

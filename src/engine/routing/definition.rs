@@ -1,5 +1,8 @@
 //! The configuration as plain data, without secrets or message templates. The journal stores it as
 //! JSON, so that a replay uses the configuration that was in effect.
+//!
+//! `plan` validates and compiles it. The *backup* is the receiver that tocsin pages when
+//! Alertmanager does not. *Local routes* get every alert, beside the Alertmanagers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,7 @@
 //! Compiled inhibition rules.
+//!
+//! As in Alertmanager, a firing alert that matches a rule's source matchers mutes the alerts that
+//! match its target matchers, if both have the same values for the `equal` labels.
 
 use smol_str::SmolStr;
 use xxhash_rust::xxh64::Xxh64;

@@ -1,4 +1,7 @@
 //! Sets of a receiver's integrations.
+//!
+//! Each alert in a group needs several such sets, for example of the integrations that have been
+//! notified. So a set is one word, with a bit for each integration in the receiver's order.
 
 use std::ops::{BitAnd, BitOr, BitOrAssign, Sub, SubAssign};
 

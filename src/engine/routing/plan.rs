@@ -1,4 +1,9 @@
-//! The plan: a [`PlanDefinition`] that has been validated, with its matchers compiled and indexed.
+//! The *plan*: the routes, receivers, inhibition rules and time intervals, validated and with their
+//! matchers compiled. [`PlanDefinition`] is the same as plain data.
+//!
+//! tocsin has a plan of its own, and one for each Alertmanager whose configuration it has read. A
+//! *root* is the route tree of one file: the `alertmanager.yml`, or the local routes. The *backup*
+//! is the receiver that tocsin pages when Alertmanager does not.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

@@ -4,6 +4,10 @@
 //! and the first match without `continue` ends the search among its siblings. A route is a result
 //! itself only if none of its children matches. A route with many children indexes them by their
 //! matchers.
+//!
+//! A plan can have two trees, or *roots*: the backup's and the local routes'. An escalation rule
+//! adds *derived* routes, which no search finds. `PagesMissed` is tocsin's own alert about lost
+//! pages, and goes to the route that the missed alerts took.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -3,6 +3,9 @@
 //! Alerts live in a slab, indexed by the hash of their labels and by id. A new state of a known
 //! alert is merged by Alertmanager's rule and reuses the unchanged strings, so a resend does not
 //! grow the store. Slot order must not affect results: callers sort what they list.
+//!
+//! A *grace* keeps an alert firing after its `endsAt`, while its rule engine may be restarting. An
+//! *event* is an alert that no rule engine resends, such as a cron job's.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,4 +1,8 @@
 //! How much of the memory limit is used, and how much is left for alerts.
+//!
+//! An alert also costs memory outside the store: in its aggregation groups, and in the check that
+//! Alertmanager has delivered it. `--alerts.max-bytes` covers those too, or a storm would exceed it
+//! several times over.
 
 use super::alerts::Capacity;
 use crate::engine::engine::Engine;

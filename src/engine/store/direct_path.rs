@@ -4,6 +4,9 @@
 //! that Alertmanager. tocsin's copy is then a second one, and must not change whom Alertmanager
 //! pages.
 //!
+//! The *polled* Prometheus is that of `--prometheus.url`. tocsin reads its list of Alertmanagers
+//! and its counters of sent alerts.
+//!
 //! Records and snapshots store this type, so the order of its fields is part of the journal format.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,8 @@
 //! Alerts that one rule engine resolves while another keeps them firing, for `explain`.
+//!
+//! Suppose that two Prometheus servers evaluate the same rule, and only one sees the problem. Their
+//! pushes then fire and resolve the alert in turn, which looks like flapping unless `explain` names
+//! both senders.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,4 +1,9 @@
 //! Removes alerts from the store: to fit new ones, and after their retention.
+//!
+//! A full store must not cost a page, so what matters least goes first. A resolve is *settled* once
+//! every Alertmanager and receiver has it, and *pending* until then. A *sweep* is the garbage
+//! collection that runs once a minute. An alert is *restored* if it was read from disk at startup,
+//! and has not been pushed since.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -46,7 +51,7 @@ impl Engine {
     /// 2. The alerts of a much larger name, so that a noisy rule costs only its own alerts.
     /// 3. Resolved alerts with a pending change, and only for a firing alert: rule engines resend
     ///    resolves, so each evicted one would come back and evict the next. A name that is in the
-    ///    store already may be the noisy one, so it evicts only its own. Those that are owed a page go last.
+    ///    store already may be the noisy one, so it evicts only its own. Those that may still page go last.
     pub(in crate::engine) fn evict_to_fit(
         &mut self,
         now: Timestamp,
@@ -109,7 +114,7 @@ impl Engine {
         let resolved = (self.alerts.slots())
             .filter(|(slot, stored)| stored.has_ended(now) && may_go(*slot, stored))
             .map(|(slot, stored)| {
-                ((self.is_owed_page(slot, stored), stored.resolved_at()), stored.id)
+                ((self.may_still_page(slot, stored), stored.resolved_at()), stored.id)
             });
         self.first_to_evict(resolved.collect(), usize::MAX)
     }
@@ -133,7 +138,7 @@ impl Engine {
     }
 
     /// Returns true if an alert that has ended may still be sent as firing.
-    fn is_owed_page(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
+    fn may_still_page(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
         self.ledger.tracks_timeout(slot)
             || self.ledger.may_deliver_late(self.polled_at, slot, stored)
     }
@@ -141,7 +146,7 @@ impl Engine {
     /// Returns true if the alert may still be sent to an Alertmanager or a receiver.
     fn is_needed(&self, slot: AlertSlot, stored: &StoredAlert) -> bool {
         self.ledger.is_pending(slot)
-            || self.is_owed_page(slot, stored)
+            || self.may_still_page(slot, stored)
             || self.ledger.is_at_removed(stored)
             || self.delivery.holds(stored.id, &stored.alert.labels)
     }

@@ -3,6 +3,10 @@
 //! Suppose that `NodeDown` inhibits `ServiceDown`, and both time out. If only the grace of `NodeDown`
 //! ended, `ServiceDown` would page, which it does not without tocsin. So an inhibitor outlasts its
 //! timed-out targets, and a constant rule gets the grace while it has any target.
+//!
+//! The *grace* keeps an alert firing for 15m after its `endsAt`, in case its rule engine is
+//! restarting. It ends early once a poll shows that the rule engine no longer has the alert. A
+//! *constant* rule, such as `vector(1)`, usually gets none, because it feeds a dead man's switch.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};

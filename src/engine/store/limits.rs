@@ -1,4 +1,6 @@
 //! The store's size and retention limits.
+//!
+//! An *event* is an alert that no rule engine resends, such as a cron job's.
 
 use std::time::Duration;
 

@@ -1,4 +1,12 @@
-//! Tells a rule engine's alerts, which their sender resends, from events, which only tocsin can.
+//! Tells a rule engine's alerts from *events*: the alerts of any other sender, such as a cron job.
+//!
+//! A rule engine resends an alert every minute, so a push that is lost is soon replaced. An event
+//! is pushed once, so tocsin itself must resend it to a restarted Alertmanager, and must not wait
+//! for a push that never comes.
+//!
+//! A push does not say which it is. An alert counts as a rule engine's if it has an `endsAt`, and
+//! its `generatorURL` links to a rule. The rule engine of `--prometheus.url`, the *polled* one, may
+//! have another link.
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
-//! Enforces and records the [claims](super::claim).
+//! Keeps one user of a host from resolving another's alert.
+//!
+//! Suppose that two users each have a job named `BackupFailed`. One's success must not resolve the
+//! other's failure. So each firing has a [claim](super::claim), which says whose it is. This module
+//! removes the resolves that the claims forbid from a push, and computes the new claims.
 //!
 //! The daemon screens a push before the engine handles it, and records its claims afterwards. So a
 //! replay needs only the claims.

@@ -1,5 +1,8 @@
 //! Views of alerts, groups and what mutes them, for API v2. They share their contents with the
 //! engine.
+//!
+//! API requests can list a million alerts, so they work on these cheap copies and do not block the
+//! engine. The *plan* is the compiled configuration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,8 @@
 //! The escalations that are still to come.
+//!
+//! An escalation rule notifies a second receiver of an alert that stays undelivered or
+//! unacknowledged. Each alert has a *clock* for that in its group. The web UI and `tocsin explain`
+//! show when the next rule will apply.
 
 use std::sync::Arc;
 

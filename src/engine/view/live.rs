@@ -2,6 +2,11 @@
 //!
 //! The engine's task makes the copy, which is cheap because it clones no strings. Readers query it
 //! on their own threads.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. A *root* is the route
+//! tree of one file: the `alertmanager.yml`, or the local routes. An *entry* is one item of
+//! `alerting.alertmanagers`, with the Alertmanagers that it discovers. An *event* is an alert that
+//! no rule engine resends, such as a cron job's.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;

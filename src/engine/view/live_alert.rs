@@ -1,4 +1,8 @@
 //! A firing alert in the status view.
+//!
+//! The web UI and `tocsin explain` read it. It has what the engine knew at one time, so that they
+//! need not ask the engine again. An alert is *restored* if it was read from disk at startup, and
+//! has not been pushed since.
 
 use std::sync::Arc;
 

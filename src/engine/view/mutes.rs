@@ -1,4 +1,8 @@
 //! What would mute an alert with given labels, if it fired now.
+//!
+//! The web UI's route tester asks this, so the alert need not be in the store. *Upstream* means in
+//! the Alertmanagers: tocsin answers for them from its copies of their silences and configurations.
+//! A *root* is the route tree of one file: the `alertmanager.yml`, or the local routes.
 
 use std::sync::Arc;
 

@@ -1,4 +1,12 @@
 //! The notification status of each firing alert at each integration.
+//!
+//! The web UI and `tocsin explain` show it as "notified at 03:00, repeats at 07:00". So this module
+//! predicts the next flush from the group's timers and the notification log, without running the
+//! pipeline.
+//!
+//! A *tick* is the time at which a group is due to flush. An alert is *restored* if it was read
+//! from disk at startup, and has not been pushed since. The *backup* is the receiver that tocsin
+//! pages when Alertmanager does not.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,8 @@
 //! The changes that wait for an Alertmanager.
+//!
+//! A *change* is an alert that has started to fire or has resolved. It is *pending* until the
+//! Alertmanager accepts it. A firing is *late* if it ended during an outage, and is still to be
+//! sent so that it pages.
 
 use std::collections::HashSet;
 use std::sync::Arc;

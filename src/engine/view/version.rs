@@ -1,4 +1,8 @@
 //! Tells readers whether a cached view is still valid.
+//!
+//! Building the list of a million alerts takes long, and clients poll it. The list changes with
+//! each input, but also with time alone: a silence begins, or an alert times out. So a version also
+//! says until when it holds.
 
 use crate::engine::engine::Engine;
 use crate::engine::store::ends::Audience;

@@ -3,6 +3,9 @@
 //! A broken pager can miss thousands of pages. A batch counts them all, but describes only the
 //! first ten alert names, so that the page stays readable and the stored state small.
 //!
+//! tocsin raises `PagesMissed` to tell a person of alerts that ended before Alertmanager paged for
+//! them.
+//!
 //! Records and snapshots store these types, so the order of their fields is part of the journal
 //! format.
 

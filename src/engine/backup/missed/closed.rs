@@ -5,6 +5,9 @@
 //! `PagesMissed` is delivered. Only the check knows whether the pager has delivered again, so other
 //! misses stay until newer ones displace them.
 //!
+//! A *pager* is an integration that wakes a person. `PagesMissed` is tocsin's alert about the pages
+//! that Alertmanager did not deliver.
+//!
 //! Records and snapshots store these types, so the order of their fields and the names of their
 //! variants are part of the journal format.
 

@@ -10,6 +10,9 @@
 //! Cluster peers read the Alertmanagers at different moments. To form the same batches, they sort
 //! each miss by when its outcome became final, and not by when they noticed that.
 //!
+//! `PagesMissed` is tocsin's alert about firings that ended without their page. Such a miss is
+//! *final* once Alertmanager can no longer retry the page.
+//!
 //! Records and snapshots store these types, so the order of their fields and the names of their
 //! variants are part of the journal format.
 

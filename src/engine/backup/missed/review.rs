@@ -6,6 +6,9 @@
 //! later misses wait behind it.
 //!
 //! In between, it is an ordinary alert for the backup, which the pipeline delivers and retries.
+//!
+//! `PagesMissed` is tocsin's alert about firings that ended without their page. `queue` collects
+//! those for each receiver, in *batches*.
 
 use std::sync::Arc;
 use std::time::Duration;

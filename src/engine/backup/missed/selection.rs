@@ -1,5 +1,6 @@
-//! Whom to wake for a lost page: the first root's receivers that would have got the firing if it had
-//! kept firing. [`FiringFacts::losses`] decides whether a page was lost.
+//! Whom to wake for a lost page: the receivers of the backup, or else of the local routes, that
+//! would have got the firing if it had kept firing. They are sent tocsin's alert `PagesMissed`.
+//! [`FiringFacts::losses`] decides whether a page was lost.
 //!
 //! That is known only minutes after the firing's end. Suppose that an alert is acknowledged at
 //! 10:01 and ends at 10:02, and its outcome is final at 10:07:30. By then the acknowledgement may
@@ -7,6 +8,9 @@
 //!
 //! 1. When the firing ends, it becomes a *candidate*, unless it is paged, muted or acknowledged.
 //! 2. When its outcome is final, a candidate whose page was lost is queued for each receiver.
+//!
+//! A firing's *facts* are what is recorded of its routes and deliveries. Its *outcome*, such as
+//! Paged or Missed, is judged from them.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

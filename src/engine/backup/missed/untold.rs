@@ -1,14 +1,16 @@
-//! The Missed firings that nothing has taken over. They fail `tocsin check`, in every setup.
+//! The firings whose page was missed, and of which no one has been told. They fail `tocsin check`,
+//! in every setup.
 //!
 //! Suppose that the pager is broken, and a local route posts the alert to a chat. No one has been
 //! woken, so the heartbeat must stop. Only the backup, or a local integration that
-//! `--delivery.pagers` names, takes a page over.
+//! `--delivery.pagers` names, makes up for the page. tocsin reports a missed firing that has ended
+//! with the alert `PagesMissed`.
 //!
 //! | A Missed firing | Is left out if |
 //! |---|---|
 //! | Any | It is muted or acknowledged, a local pager has it, or the backup discards it on purpose |
 //! | That still fires | A local pager is about to get it |
-//! | That has ended | Its `PagesMissed` has reached the backup or a local pager, or only awaits its spacing |
+//! | That has ended | Its `PagesMissed` has reached the backup or a local pager, or only waits for the 15m between two such alerts |
 //!
 //! The check also drops a miss once its pager has delivered again, which the engine cannot see.
 
@@ -73,7 +75,7 @@ impl Engine {
         closed.chain(open.take(MAX_OPEN)).collect()
     }
 
-    /// `spaced` has the receivers whose next `PagesMissed` only awaits its spacing.
+    /// `spaced` has the receivers whose next `PagesMissed` only waits for the minimum interval.
     fn of_open(
         &self,
         now: Timestamp,

@@ -5,6 +5,9 @@
 //! `--delivery.fallback-after` (2m). If the only one stops at 03:00, no alert is left to it from
 //! 03:02, not even one that fired at 03:01:50.
 //!
+//! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers.
+//! The ledger, which records what is pending for each Alertmanager, calls them *destinations*.
+//!
 //! Snapshots store these types, so the order of their fields is part of the journal format.
 
 use serde::{Deserialize, Serialize};

@@ -4,6 +4,8 @@
 //! production, and only production routes the alert to a pager. If production is down, staging's
 //! acceptance helps no one. So an alert is left to Alertmanager only if one that is up and would
 //! page for it has the alert, or still has time to accept it.
+//!
+//! An alert that is not left to Alertmanager can page the backup.
 
 use super::decision::Decider;
 use super::overdue::EntryHash;

@@ -10,6 +10,9 @@
 //! - Any other page needs the backup at once, unless Alertmanager's configuration would mute it.
 //!
 //! [`Decider::reason_to_withhold`] has all the reasons, in the order in which they apply.
+//!
+//! An alert is *withheld* if Alertmanager lacks it, but a reason keeps it from the backup. It is
+//! *overdue* if Alertmanager has it, and has not delivered it by its deadline.
 
 use super::at_alertmanager::AtAlertmanager;
 use super::direct;

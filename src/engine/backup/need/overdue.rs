@@ -4,6 +4,8 @@
 //! The `Confirmer` finds them, and forgets them in a restart. They are stored here, so that the
 //! backup's page does not have to wait for a second deadline.
 //!
+//! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers.
+//!
 //! Records and snapshots store these types, so the order of their fields is part of the journal
 //! format.
 

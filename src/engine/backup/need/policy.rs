@@ -1,4 +1,7 @@
 //! The backup's settings, compiled from the flags and `prometheus.yml`.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. While Alertmanager
+//! works, an alert is *left to Alertmanager* and does not page the backup.
 
 use std::sync::Arc;
 use std::time::Duration;

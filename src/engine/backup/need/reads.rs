@@ -5,6 +5,10 @@
 //! Alertmanager's inhibition rules and time intervals itself. Suppose that an alert is withheld
 //! because `ZoneDown` inhibits it, and `ZoneDown` resolves at 03:10. The alert itself has not
 //! changed, but it must be paged at its group's next flush.
+//!
+//! A *round* is one read of the Alertmanagers' notification logs and counters. A *source* is an
+//! alert that inhibits others. An alert is *withheld* if Alertmanager lacks it, but a reason such
+//! as a mute keeps it from the backup.
 
 use super::stored_evidence::{AtPagersChange, EvidenceChanges, LastSeenChange, StoredEvidence};
 use super::withheld::Withheld;

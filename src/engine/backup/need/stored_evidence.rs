@@ -6,6 +6,9 @@
 //!
 //! The `Confirmer` reads the Alertmanagers in *rounds*, and sends the changes of each round here.
 //!
+//! A *pager* is an integration that wakes a person. An *entry* is one item of
+//! `alerting.alertmanagers`, with the Alertmanagers that it discovers.
+//!
 //! Records and snapshots store these types, so the order of their fields and the names of their
 //! variants are part of the journal format. A field that a later version has appended is marked
 //! `serde(default)`, because older records lack it. One marked `serde(skip)` is stored elsewhere.

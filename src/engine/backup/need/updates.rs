@@ -4,6 +4,9 @@
 //! Each function records one fact, and then decides again about the alerts that the fact can
 //! affect. A push affects one alert. An Alertmanager that goes down at 03:02 affects them all, and
 //! they must reach the backup then, not at their next push.
+//!
+//! An alert is in one of three states. It is *left to Alertmanager* while one that is up can still
+//! deliver it. Otherwise it *needs the backup*, unless a reason such as a mute keeps it *withheld*.
 
 use super::decision::Decider;
 use super::overdue::{NewOverdue, OverdueChanges};

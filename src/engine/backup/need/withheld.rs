@@ -3,6 +3,9 @@
 //! `decision` chooses the reason. Some reasons end at a known time, and the alert is then decided
 //! again. Otherwise an alert that is withheld until 03:15 would wait for its next push.
 //!
+//! An alert is *left to Alertmanager* while one that is up can still deliver it. A *pager* is an
+//! integration that wakes a person.
+//!
 //! Snapshots store these types, so the order of their fields and the names of their variants are
 //! part of the journal format.
 

@@ -14,6 +14,11 @@
 //! The last wait is `group_wait` plus `group_interval`. A firing that every pager has confirmed
 //! skips it. One that is delivered late stays open until its hold has ended. A backup does not wait for
 //! that: it gets `PagesMissed` while the outage lasts.
+//!
+//! A firing's *facts* are what is recorded of its routes and deliveries. Its *outcome*, such as
+//! Paged or Missed, is judged from them. A *round* is one read of the Alertmanagers' notification
+//! logs and counters. A firing is *delivered late* if tocsin sends it again after the outage in
+//! which it ended.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,6 +10,9 @@
 //!
 //! Without those counters, as without `--prometheus.url`, a lockout counts as an outage, and a
 //! delivered page can be Missed.
+//!
+//! A firing's *facts* are what is recorded of its routes and deliveries. Its *outcome*, such as
+//! Paged or Missed, is judged from them.
 
 use super::open::Span;
 use crate::engine::engine::Engine;

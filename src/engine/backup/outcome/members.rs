@@ -3,6 +3,9 @@
 //! The backup's routes can lead an alert to several receivers, each with its own group. Suppose
 //! that the SMS is delivered, while the voice call is still being retried. The alert has then
 //! reached the backup, but its page is not complete.
+//!
+//! A *local pager* is an integration of the local routes that `--delivery.pagers` names as one that
+//! wakes a person.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

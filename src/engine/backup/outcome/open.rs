@@ -4,6 +4,10 @@
 //! alert has several open firings. Firings with equal facts share one copy, which keeps a storm
 //! cheap.
 //!
+//! A firing's *facts* are what is recorded of its routes and deliveries. Its *outcome*, such as
+//! Paged or Missed, is judged from them. A *round* is one read of the Alertmanagers' notification
+//! logs and counters.
+//!
 //! Records and snapshots store these types, so the order of their fields is part of the journal
 //! format.
 

@@ -4,6 +4,9 @@
 //! tocsin needs Alertmanager's routes most when Alertmanager is down. The copies are stored, so
 //! that a tocsin that restarts during an outage still knows which alerts page.
 //!
+//! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers. A
+//! *plan* is a compiled configuration.
+//!
 //! Records and snapshots store these types, so the order of their fields is part of the journal
 //! format.
 

@@ -4,6 +4,9 @@
 //! an empty default receiver. Only the second is a missed page. It counts as an accident unless
 //! every matching route discards it deliberately, or it is *quiet* by convention, as with
 //! `severity="info"`.
+//!
+//! A *pager* is an integration that wakes a person. A firing's *facts* are what is recorded of its
+//! routes and deliveries. Its *outcome*, such as Paged or Missed, is judged from them.
 
 use std::sync::Arc;
 use std::time::Duration;

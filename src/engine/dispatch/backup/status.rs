@@ -1,5 +1,8 @@
 //! Tells the metrics and the views whether tocsin sends notifications itself, and how many alerts
 //! need the backup.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. While Alertmanager
+//! works, each alert is *left to Alertmanager*, and the backup sends nothing.
 
 use std::collections::BTreeSet;
 

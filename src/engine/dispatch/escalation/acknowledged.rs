@@ -1,5 +1,10 @@
-//! Rules with `when: acknowledged`. An alert is due while it is acknowledged, and due again with each
-//! new acknowledgement. The derived group never repeats, and resolves like any other.
+//! Escalation rules with `when: acknowledged`, which tell a second receiver that someone is working
+//! on an alert.
+//!
+//! An escalation rule copies the alerts that are due from their own group, the *source group*, to a
+//! *derived group*, which notifies the rule's receiver. Here, an alert is due while it is
+//! acknowledged, and due again with each new acknowledgement. The derived group never repeats, and
+//! resolves like any other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,8 @@
-//! The escalation clocks of a source group.
+//! Measures how long each alert of a group has gone unanswered, for the escalation rules.
+//!
+//! Suppose that a rule has `after: 15m`, and an alert is paged at 03:00. Its *clock* starts then,
+//! and the alert escalates at 03:15. A mute, an acknowledgement or a resolve clears the clock, so
+//! the 15m start over if the alert needs attention again.
 
 use std::time::Duration;
 
@@ -20,8 +24,8 @@ pub(crate) struct Clocks {
 }
 
 impl Clocks {
-    /// Runs the clocks of these alerts, and clears all others. One whose page has not been attempted,
-    /// as its flag says, starts over. Returns true if any changed.
+    /// Keeps only these alerts' clocks. Each alert comes with whether its page has been attempted,
+    /// and its clock restarts until then. Returns true if any changed.
     pub(crate) fn keep_running(&mut self, alerts: Vec<(AlertId, bool)>, now: Timestamp) -> bool {
         let started = |(id, was_attempted): (AlertId, bool)| {
             (id, self.find(id).filter(|_| was_attempted).map_or(now, |index| self.started[index].1))

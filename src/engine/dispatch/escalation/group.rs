@@ -1,4 +1,8 @@
-//! What escalation asks of a source group and of a derived group.
+//! The methods of an aggregation group that only escalation uses.
+//!
+//! An escalation rule copies the alerts that are due from their own group, the *source group*, to a
+//! *derived group*, which notifies the rule's receiver. The source group has a *clock* for each
+//! alert, which measures how long that has gone unanswered.
 
 use std::collections::HashSet;
 

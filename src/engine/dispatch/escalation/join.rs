@@ -1,8 +1,12 @@
-//! Copies alerts from a source group to its derived groups when they are due for escalation, or when
-//! a peer has escalated them.
+//! Escalates alerts when they are due, or when a peer has escalated them.
+//!
+//! Suppose that a rule escalates from `team` to `lead` after 15m. An alert's *clock* starts in its
+//! own group, the *source group*, at 03:00. At 03:15 the alert joins a *derived group*, which has
+//! the same labels and notifies `lead`. That group belongs to a *derived route*: a hidden copy of
+//! the source group's route, with the rule's receiver.
 //!
 //! Mutes and acknowledgements are left to the derived group's flush. Looking them up here would
-//! bypass the work budget for silences.
+//! bypass the limit on the time spent matching silences.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! Escalation: notifies a second receiver of alerts that stay undelivered or unacknowledged.
 //!
-//! Each rule is a derived route of a source route (`routing::escalation`). A source group keeps a
+//! A rule makes a hidden copy of each route that it applies to, with the rule's receiver: a *derived
+//! route* (`routing::escalation`). A group of the original route, a *source group*, keeps a
 //! clock for each of its alerts (`clocks`). When a clock reaches a rule's `after`, the alert joins
 //! the derived route's group (`join`), so a rule has no groups until something escalates. A rule with
 //! `when: acknowledged` needs no clock (`acknowledged`).

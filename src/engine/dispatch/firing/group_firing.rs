@@ -1,4 +1,9 @@
 //! An alert's current firing in one group: when it began, and whether its page has been delivered.
+//!
+//! A *firing* lasts from when an alert starts to fire until a flush finds it resolved. The
+//! notification log knows an alert only by its labels, so its entry may be about an earlier firing.
+//! These times tell the two apart: only a notification after `due_since` counts as this firing's
+//! page.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,11 @@
 //! What a stage can read and change besides the flush itself.
+//!
+//! A stage is one step of the notification pipeline. It cannot borrow the whole dispatcher while it
+//! changes one of its flushes, so it gets these parts.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. An alert that does
+//! not need it is *left to Alertmanager*. A *derived* group belongs to an escalation rule, and
+//! notifies only the alerts that are *due* under that rule.
 
 use std::sync::Arc;
 

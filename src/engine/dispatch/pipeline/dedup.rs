@@ -1,5 +1,11 @@
-//! Dedup stage: decides whether an integration must be notified, and changes nothing. It asks
-//! [`Receipts`] where Alertmanager reads the log entry.
+//! Dedup stage: decides whether an integration must be notified, and changes nothing.
+//!
+//! As in Alertmanager, it is notified of new firing alerts, of resolves, and after
+//! `repeat_interval`. Alertmanager finds those in its notification log. tocsin asks [`Receipts`],
+//! which also knows of requests without a response and of alerts that have fired again.
+//!
+//! An alert is *restored* if it was read from disk at startup, and has not been pushed since. An
+//! alert is *quiet* if it causes no repeats, for example because it is acknowledged.
 
 use super::context::FlushContext;
 use crate::engine::dispatch::batch::FlushBatch;

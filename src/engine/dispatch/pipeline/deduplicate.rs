@@ -1,4 +1,8 @@
-//! Prepares one integration's view of a flush for the dedup stage, and acts on its decision.
+//! Runs the dedup stage for one integration, and acts on its decision. `dedup` only decides.
+//!
+//! A *run* is one flush's notification to one integration, with its retries. If the integration
+//! already knows all that the flush has, because this instance or a peer has told it, the run ends
+//! here without a request.
 
 use super::context::FlushContext;
 use super::decisions::report_pending;

@@ -4,6 +4,9 @@
 //! returns, and the flush continues with a later `FlushInput`. A flush thus has three parts:
 //! `start` up to the wait for peers, `notify` after it, and `take_turn` for each request that the
 //! scheduler had queued.
+//!
+//! A *run* is one flush's notification to one integration, with its retries. The *batch* is the
+//! flush's copy of its group's alerts.
 
 use super::context::FlushContext;
 use super::decisions::report_held;

@@ -1,6 +1,13 @@
-//! Escalation stage: in a derived group, drops the alerts that stopped being due before the
-//! receiver was notified. In a source group, the muting stages start and clear the clocks.
-//! Alertmanager has no such stage.
+//! Escalation stage: keeps an alert from escalating if it has stopped being due. Alertmanager has
+//! no such stage.
+//!
+//! An escalation rule copies the alerts that are due from their own group, the *source group*, to a
+//! *derived group*, which notifies the rule's receiver. Suppose that an alert is copied at 03:15,
+//! and is acknowledged while that notification waits for a retry. It must then not wake the second
+//! receiver. One that the receiver already has stays, so that its resolve follows.
+//!
+//! In the source group, this module also starts and clears the *clocks*, which measure how long
+//! each alert has gone unanswered.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,11 @@
-//! Follows the muting stages: ends the firings that a flush finds resolved, muted or not, and reviews
-//! the others. Alertmanager has no such stage.
+//! Ends the firings that a flush finds resolved, and updates the others. Alertmanager has no such
+//! stage.
+//!
+//! A *firing* lasts from when an alert starts to fire until it resolves. If its resolve is
+//! silenced, the notification log never shows that end, and the next firing would pass for one that
+//! has been paged. So this stage follows the muting stages, and sees the muted alerts too.
+//!
+//! An alert is *restored* if it was read from disk at startup, and has not been pushed since.
 
 use super::context::FlushContext;
 use crate::engine::dispatch::batch::FlushBatch;

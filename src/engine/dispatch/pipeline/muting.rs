@@ -1,4 +1,8 @@
-//! What the muting stages share: dropping alerts, and recording what was dropped.
+//! What the stages for inhibitions, time intervals and silences share.
+//!
+//! Such a stage *drops* an alert by marking it in the flush, so that no integration is sent it.
+//! Once all have run, each dropped alert is counted as muted, and the cause is reported to the
+//! history for `tocsin explain`.
 
 use std::sync::Arc;
 

@@ -1,5 +1,9 @@
 //! Retry stage: sends one integration's notification until it succeeds, fails permanently or the
 //! flush times out. The scheduler decides when each request starts.
+//!
+//! A *run* is one flush's notification to one integration, with its retries. A request is
+//! *unconfirmed* if it got no response: it may have arrived, so it counts as neither delivered nor
+//! rejected. A run's *ticket* is its place in the scheduler's queue, where a new page goes first.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,11 @@
 //! Set-notifies stage: records a notification in the group, the notification log and the balance,
 //! and gossips the log entry.
+//!
+//! This is what keeps the next flush, and every peer, from sending the notification again.
+//!
+//! A *run* is one flush's notification to one integration, with its retries. The *balance* counts
+//! each alert's pending change until it has an outcome, such as delivered. In *shadow mode*, tocsin
+//! records what it would have sent.
 
 use std::sync::Arc;
 use std::time::Duration;

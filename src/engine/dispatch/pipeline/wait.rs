@@ -3,6 +3,9 @@
 //!
 //! As in Alertmanager, peers with overlapping downtime do not know what the others notified. A
 //! notification can then be repeated, or an alert can leave a group's messages without a resolve.
+//!
+//! While a flush waits, its copy of the alerts, the *batch*, can become outdated. It is refreshed
+//! afterwards.
 
 use std::ops::ControlFlow;
 use std::time::Duration;

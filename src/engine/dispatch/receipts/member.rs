@@ -1,4 +1,9 @@
-//! The answers that need no log entry, for all of a receiver's integrations at once.
+//! What a receiver's integrations know about one alert of a group, as far as the group itself has
+//! recorded it.
+//!
+//! These methods read no notification log entry, and return sets of integrations. A *firing* lasts
+//! from when the alert starts to fire until it resolves. An integration can consider the alert
+//! firing and still lack the page of its current firing, if the resolve in between was muted.
 
 use crate::engine::dispatch::firing::GroupFiring;
 use crate::engine::dispatch::member::GroupMember;
@@ -25,8 +30,8 @@ impl GroupMember {
         !self.known_to().is_empty()
     }
 
-    /// The integrations that need no page of this `firing`. An alert `is_idle` while an Alertmanager
-    /// covers it or its escalation is not due, and then an earlier page is enough.
+    /// The integrations that need no page of this `firing`. An alert `is_idle` while it is left to
+    /// Alertmanager or its escalation is not due, and then an earlier page is enough.
     pub(crate) fn paged(&self, firing: &GroupFiring, is_idle: bool) -> IntegrationSet {
         if is_idle { self.notified } else { firing.delivered }
     }

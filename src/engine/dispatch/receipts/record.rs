@@ -1,4 +1,12 @@
-//! Updates the members' records from the log, and from a flush's outcome.
+//! Records in a group which integrations have been told of each alert.
+//!
+//! The notification log has only the last notification, which leaves out muted alerts, and its
+//! entries expire. Without a record of its own, the group would forget an open incident and never
+//! send its resolve. The record is updated from the log, which peers write too, and from each
+//! flush's result.
+//!
+//! An *orphan* is an alert that a reload has routed elsewhere, and that stays in the group until
+//! its resolve is sent.
 
 use super::Receipts;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};

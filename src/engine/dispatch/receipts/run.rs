@@ -1,4 +1,8 @@
-//! What a run's integration has received, and which pages the run carries.
+//! Finds the alerts of a notification that are new pages, and not repeats.
+//!
+//! A *run* is one flush's notification to one integration, with its retries. Its *receipts* say
+//! what that integration has already been sent. The scheduler sends new pages first, and the
+//! history reports why they wait.
 
 use super::Receipts;
 use crate::engine::dispatch::batch::{FlushAlert, FlushBatch};

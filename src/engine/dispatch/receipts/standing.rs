@@ -3,6 +3,9 @@
 //! Alertmanager sends whatever the integration's log entry lacks. That loses a page if the entry is
 //! from an earlier firing, and a resolve if the entry was written while the alert was muted. So
 //! each alert gets a *standing* from all of tocsin's records, and the most urgent one decides.
+//!
+//! An alert is *restored* if it was read from disk at startup, and has not been pushed since. A
+//! request is *unconfirmed* if it got no response.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! Spreads requests over time. Nothing here is random, so that a replay computes the same times.
+//!
+//! Without jitter, the groups that failed together would all retry together, and hit the same rate
+//! limit again.
 
 use std::time::Duration;
 

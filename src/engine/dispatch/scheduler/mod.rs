@@ -3,6 +3,8 @@
 //! Groups share their integration's rate limit and capacity, so each integration has an [`IntegrationLane`].
 //! A lane indexes the runs of the running flushes, and orders them by their [`Ticket`]s.
 //! `backoff`, `pace` and `hangs` have the rules, and `docs/dev/paging.md` their effects.
+//!
+//! A *run* is one flush's notification to one integration, with its retries.
 
 mod backoff;
 mod hangs;

@@ -1,4 +1,8 @@
 //! Journal version 3 differs from version 4 only in having no firings.
+//!
+//! A *firing* lasts from when an alert starts to fire until it resolves. Later versions page again
+//! if a new one has begun since the last notification. Version 3 did not record that, so its alerts
+//! count as paged, or the upgrade would notify everyone.
 
 use crate::engine::dispatch::firing::{Firings, GroupFiring};
 use crate::engine::engine::Engine;

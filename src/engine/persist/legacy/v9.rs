@@ -1,4 +1,8 @@
 //! Journal version 9 is a subset of version 10. It has no origins, and its backup waits for no event.
+//!
+//! An alert's *origin* says whether a rule engine resends it. One that is not resent is an *event*,
+//! such as a cron job's. The upgrade derives both from the stored alerts, and must not page for
+//! anything that was already over.
 
 use crate::engine::engine::Engine;
 use crate::engine::store::origin::Origins;

@@ -8,6 +8,9 @@
 //! A route can still discard such an alert on purpose, if it is narrower than the flag. A route for
 //! `severity=critical, env=test` is deliberate. One for all of `severity=critical` is the mistake
 //! that the flag should catch.
+//!
+//! A *pager* is an integration that wakes a person. An *entry* is one item of
+//! `alerting.alertmanagers`, with the Alertmanagers that it discovers.
 
 use std::sync::Arc;
 
