@@ -52,7 +52,7 @@ pub(super) fn alertmanager_findings(
         observed,
         followed,
         is_backup,
-        has_second_root: config.second_root.is_some(),
+        has_local_routes: config.local_routes.is_some(),
     };
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
@@ -133,7 +133,7 @@ struct Link<'a> {
     /// Set if the Alertmanagers are those that Prometheus lists.
     followed: Option<&'a Observation>,
     is_backup: bool,
-    has_second_root: bool,
+    has_local_routes: bool,
 }
 
 impl Link<'_> {
@@ -278,7 +278,7 @@ impl Link<'_> {
             "the backup is not paged until forwarding has worked"
         } else if is_locked_out {
             "only tocsin is locked out, and Prometheus still delivers"
-        } else if self.has_second_root {
+        } else if self.has_local_routes {
             "only the backup and the local routes can be notified"
         } else {
             "only the backup can be paged"

@@ -17,6 +17,7 @@ use super::senders::SeenSenders;
 use super::verdict::{Finding, LastPage, Link, LinkId, Pager, Sender, Verdict, integration_name};
 use super::watched::Watched;
 use super::{failing, flags, paging_failures, path, setup};
+use crate::engine::Root;
 use crate::flags::Options;
 
 /// `check.json` in the data directory: what outlives a restart. This is a stored format.
@@ -185,7 +186,7 @@ fn pager_findings(
 
 /// The receivers of the local routes beside a backup.
 fn local_routes(facts: &Facts) -> Vec<Finding> {
-    if !facts.backup().is_some_and(|plan| plan.has_second_root()) {
+    if !facts.backup().is_some_and(|plan| plan.has(Root::Local)) {
         return Vec::new();
     }
     let Facts { local_integrations: integrations, counts, now, .. } = facts;

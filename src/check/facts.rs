@@ -33,7 +33,7 @@ static NOTHING_READ: LazyLock<Arc<Paging>> = LazyLock::new(Arc::default);
 pub(super) struct Facts {
     pub(super) now: Timestamp,
     pub(super) prepared: Arc<PreparedDelivery>,
-    /// Those of the first root, and of the second.
+    /// Those of the backup or the only root, and those of the local routes beside a backup.
     pub(super) integrations: Vec<RoutedIntegration>,
     pub(super) local_integrations: Vec<RoutedIntegration>,
     pub(super) counts: BTreeMap<IntegrationId, IntegrationCounts>,

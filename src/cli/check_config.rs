@@ -122,7 +122,7 @@ impl CheckConfig {
         if self.lint {
             warnings.extend(config.lint(daemon::clock::now()));
         }
-        if config.alertmanager.is_none() && config.prometheus.is_none() {
+        if config.leading_root().is_none() && config.prometheus.is_none() {
             // The files that deliver were not passed.
             warnings.retain(|warning| warning.code != WarningCode::NoDelivery);
         }
@@ -135,7 +135,7 @@ impl CheckConfig {
             tocsin_summary(file, config.forwards() && options.config.local_routes.is_none())
         }));
         text.extend(warnings.iter().map(|warning| format!(" - warning: {warning}\n")));
-        if config.alertmanager.as_ref().is_some_and(|file| !file.templates.is_empty()) {
+        if config.leading_root().is_some_and(|file| !file.templates.is_empty()) {
             text.push_str("  SUCCESS\n");
         }
         Report { text, is_valid: true, warnings: warnings.len() }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::error::ConfigError;
 use super::files::Config;
-use super::load::{Sources, StandIn, load};
+use super::load::{LocalRoutes, Sources, StandIn, load};
 use super::prometheus::PrometheusConfig;
 use crate::model::{MatcherMode, Timestamp};
 
@@ -28,8 +28,7 @@ type Prepare = Box<dyn FnMut(&Arc<Config>) -> Result<Commit, SubscriberError> + 
 /// changed, whereas Alertmanager's `config.Coordinator` stops halfway.
 pub struct Coordinator {
     paths: Vec<PathBuf>,
-    /// Whether the last path is that of `--delivery.local-routes`.
-    has_local_routes: bool,
+    local_routes: LocalRoutes,
     /// The paths that the command line names.
     with_flags: Vec<PathBuf>,
     environment: Box<Environment>,
@@ -63,7 +62,7 @@ impl Coordinator {
     pub fn new(paths: Vec<PathBuf>, environment: Box<Environment>) -> Self {
         Self {
             paths,
-            has_local_routes: false,
+            local_routes: LocalRoutes::None,
             with_flags: Vec::new(),
             environment,
             matcher_mode: MatcherMode::default(),
@@ -75,10 +74,14 @@ impl Coordinator {
         }
     }
 
-    /// Adds the file of `--delivery.local-routes`.
+    /// Adds the file of `--delivery.local-routes`. `is_always` stands for `--delivery.local=always`.
     #[must_use]
-    pub fn with_local_routes(mut self, path: Option<PathBuf>) -> Self {
-        self.has_local_routes = path.is_some();
+    pub fn with_local_routes(mut self, path: Option<PathBuf>, is_always: bool) -> Self {
+        self.local_routes = match path {
+            Some(_) => LocalRoutes::LastFile,
+            None if is_always => LocalRoutes::AlertmanagerFile,
+            None => LocalRoutes::None,
+        };
         self.paths.extend(path);
         self
     }
@@ -181,9 +184,9 @@ impl Coordinator {
         stand_ins: &[StandIn],
         on_parsed: impl FnOnce(&Config),
     ) -> Result<(Arc<Config>, u64, Vec<Commit>), ConfigError> {
-        let Self { paths, has_local_routes, with_flags, .. } = &*self;
+        let Self { paths, local_routes, with_flags, .. } = &*self;
         let (loaded, hash) = load(
-            Sources { paths, has_local_routes: *has_local_routes, with_flags, stand_ins },
+            Sources { paths, local_routes: *local_routes, with_flags, stand_ins },
             &self.current,
             &self.environment,
             self.matcher_mode,

@@ -18,10 +18,10 @@ use crate::model::Timestamp;
 pub struct Config {
     /// From a `prometheus.yml`. Enables forwarding.
     pub prometheus: Option<Arc<PrometheusConfig>>,
-    /// From an `alertmanager.yml`. Enables routing and notifications.
+    /// From an `alertmanager.yml`: the backup, or the routes of a replacement or a shadow.
     pub alertmanager: Option<Arc<AlertmanagerFile>>,
-    /// From `--delivery.local-routes`, beside a backup. Without one, that file is `alertmanager`.
-    pub second_root: Option<Arc<AlertmanagerFile>>,
+    /// From `--delivery.local-routes`.
+    pub local_routes: Option<Arc<AlertmanagerFile>>,
     /// From every file in the format of `tocsin.yml`.
     pub tocsin: Option<Arc<TocsinFile>>,
     /// The source files, each with its MD5.
@@ -33,7 +33,13 @@ pub struct Config {
 impl Config {
     /// The files with routes. The backup's comes first.
     pub fn roots(&self) -> impl Iterator<Item = &AlertmanagerFile> {
-        self.alertmanager.iter().chain(&self.second_root).map(Arc::as_ref)
+        self.alertmanager.iter().chain(&self.local_routes).map(Arc::as_ref)
+    }
+
+    /// The file whose global settings apply: the only one with routes, or else the backup's.
+    #[must_use]
+    pub fn leading_root(&self) -> Option<&Arc<AlertmanagerFile>> {
+        self.alertmanager.as_ref().or(self.local_routes.as_ref())
     }
 
     /// Returns true if a [stand-in](super::StandIn) was read in place of this file.
@@ -45,7 +51,7 @@ impl Config {
     /// The index of the root whose templates a receiver uses.
     #[must_use]
     pub fn root_of(&self, receiver: &str) -> usize {
-        if self.second_root.is_none() {
+        if self.roots().count() < 2 {
             return 0;
         }
         let own = self.roots().position(|file| file.receivers.iter().any(|it| it.name == receiver));
@@ -53,13 +59,9 @@ impl Config {
     }
 
     /// The history, the metrics and escalation rules know a receiver only by its name.
-    pub(super) fn add_root(&mut self, file: AlertmanagerFile) -> Result<(), ConfigError> {
-        let Some(first) = &self.alertmanager else {
-            self.alertmanager = Some(Arc::new(file));
-            return Ok(());
-        };
-
-        let by_name: HashMap<_, _> = first.receivers.iter().map(|it| (&it.name, it)).collect();
+    pub(super) fn set_local_routes(&mut self, file: AlertmanagerFile) -> Result<(), ConfigError> {
+        let of_backup = self.alertmanager.iter().flat_map(|file| &file.receivers);
+        let by_name: HashMap<_, _> = of_backup.map(|it| (&it.name, it)).collect();
         for receiver in &file.receivers {
             if let Some(other) = by_name.get(&receiver.name)
                 && !(receiver.integrations.is_empty() && other.integrations.is_empty())
@@ -71,7 +73,7 @@ impl Config {
                 return Err(ConfigError::at(&receiver.position, message));
             }
         }
-        self.second_root = Some(Arc::new(file));
+        self.local_routes = Some(Arc::new(file));
         Ok(())
     }
 

@@ -79,7 +79,7 @@ pub(crate) fn subscribe(
 ) -> watch::Receiver<Arc<IntakeRules>> {
     let (publish, rules) = watch::channel(Arc::default());
     coordinator.subscribe(move |config: &Arc<Config>| {
-        let resolve_timeout = match &config.alertmanager {
+        let resolve_timeout = match config.leading_root() {
             Some(file) if file.sets_resolve_timeout => Some(file.global.resolve_timeout),
             _ => config.prometheus.as_ref().and_then(|file| file.resolve_timeout),
         };

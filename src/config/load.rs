@@ -21,12 +21,22 @@ pub struct StandIn {
     pub text: String,
 }
 
+/// Which of the files has the local routes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum LocalRoutes {
+    None,
+    /// The last path is that of `--delivery.local-routes`.
+    LastFile,
+    /// `--delivery.local=always` means the same as to pass the `alertmanager.yml` in that flag.
+    /// Only a load can tell which file that is, because it may be a pipe or have a stand-in.
+    AlertmanagerFile,
+}
+
 /// The files of one load.
 #[derive(Clone, Copy)]
 pub(super) struct Sources<'a> {
     pub(super) paths: &'a [PathBuf],
-    /// Whether the last path is that of `--delivery.local-routes`.
-    pub(super) has_local_routes: bool,
+    pub(super) local_routes: LocalRoutes,
     /// The paths whose `flags` are read.
     pub(super) with_flags: &'a [PathBuf],
     pub(super) stand_ins: &'a [StandIn],
@@ -40,7 +50,8 @@ impl Config {
         mode: MatcherMode,
         expand_env: bool,
     ) -> Result<Self, ConfigError> {
-        let sources = Sources { paths, has_local_routes: false, with_flags: paths, stand_ins: &[] };
+        let sources =
+            Sources { paths, local_routes: LocalRoutes::None, with_flags: paths, stand_ins: &[] };
         load(sources, &Self::default(), environment, mode, expand_env).map(|(config, _)| config)
     }
 }
@@ -90,7 +101,7 @@ fn check_flags(path: &Path, text: &str, with_flags: &[PathBuf]) -> Result<(), Co
 /// Reads all files and reports their errors together. Each file must be of the same kind as in
 /// `previous`. Also returns the hash of their contents.
 pub(super) fn load(
-    Sources { paths, has_local_routes, with_flags, stand_ins }: Sources<'_>,
+    Sources { paths, local_routes, with_flags, stand_ins }: Sources<'_>,
     previous: &Config,
     environment: &dyn Fn(&str) -> Option<String>,
     mode: MatcherMode,
@@ -115,7 +126,7 @@ pub(super) fn load(
         digest.consume(&bytes);
 
         let parsed = FileKind::of(path, &text).and_then(|kind| {
-            let is_local = has_local_routes && index + 1 == paths.len();
+            let is_local = local_routes == LocalRoutes::LastFile && index + 1 == paths.len();
             check_kind(path, kind, is_local, &config, previous)?;
 
             config.files.push((kind, path.clone(), format!("{:x}", md5::compute(&bytes))));
@@ -123,8 +134,13 @@ pub(super) fn load(
             match kind {
                 FileKind::Prometheus => PrometheusConfig::parse(path, input, environment)
                     .map(|prometheus| config.prometheus = Some(Arc::new(prometheus))),
+                FileKind::Alertmanager
+                    if is_local || local_routes == LocalRoutes::AlertmanagerFile =>
+                {
+                    config.set_local_routes(AlertmanagerFile::parse(path, input, mode)?)
+                }
                 FileKind::Alertmanager => AlertmanagerFile::parse(path, input, mode)
-                    .and_then(|file| config.add_root(file)),
+                    .map(|file| config.alertmanager = Some(Arc::new(file))),
                 FileKind::Tocsin => {
                     tocsin_texts.push((path.as_path(), text.to_string(), lookup));
                     check_flags(path, &text, with_flags)

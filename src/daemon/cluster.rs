@@ -24,7 +24,7 @@ use super::storage::json_file::{DISK_TIMEOUT, JsonFile};
 use super::storage::state_files::SharedState;
 use crate::config::ClusterTls;
 use crate::engine::{self, DeliveryInput, Input};
-use crate::flags::{DeliveryMode, Options};
+use crate::flags::Options;
 use crate::gossip::{
     Channel, ClusterCollector, ClusterView, Entry, Metrics, Peer, PeerContext, PeerOptions,
     StateKey, Status,
@@ -134,7 +134,7 @@ impl ClusterPeer {
         let broadcaster = Broadcaster {
             name,
             rejoin: Arc::default(),
-            is_shadow: options.config.local == DeliveryMode::Shadow,
+            is_shadow: options.is_shadow(),
             silences: peer.add_state(StateKey::Silences),
             log: peer.add_state(StateKey::Log),
         };

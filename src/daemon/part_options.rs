@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::clock;
 use super::host::{memory, open_files};
 use crate::engine::{self, MatcherDefinition, Pagers, PagingFlags, StoreLimits};
-use crate::flags::{DeliveryMode, Options};
+use crate::flags::Options;
 use crate::model::{MatchType, Matcher, MatcherMode, Matchers};
 use crate::{history, journal};
 
@@ -81,7 +81,7 @@ impl Options {
             max_silence_size_bytes: self.notifications.max_silence_size,
             peer_timeout: self.cluster.peer_timeout,
             classic_mode: self.config.features.matcher_mode == MatcherMode::Classic,
-            shadow: self.config.local == DeliveryMode::Shadow,
+            shadow: self.is_shadow(),
             max_requests: open_files::max_requests(),
             ..engine::Options::default()
         }

@@ -41,8 +41,8 @@ use super::telemetry::discovery_log;
 use super::watchdogs::{self, Watchdog, Watchdogs};
 use super::{clock, expected_alerts};
 use crate::discovery::{ManagerTask, TargetSets};
-use crate::engine::{Cluster, DeliveryInput, Engine, Input, WorkBudget};
-use crate::flags::{DeliveryMode, Options};
+use crate::engine::{Cluster, DeliveryInput, Engine, Input, Root, WorkBudget};
+use crate::flags::Options;
 use crate::forward::BoxFuture;
 use crate::history::{self, History};
 use crate::journal::{Durability, Files, Journal, SetAside, with_disk_timeout};
@@ -285,14 +285,12 @@ async fn assemble(
     // Recover the last run's state and open the cluster sockets.
     let (Recovered { engine: recovered, journal, history_is_behind }, state_files, merged) =
         recover(options, files).await?;
-    let mode = options.mode(&wiring.delivery.borrow().config);
-    if mode == DeliveryMode::Fallback {
-        wiring
-            .upstream
-            .edits
-            .restore(Arc::clone(recovered.delivery().silences().table()), started)
-            .await;
-    } else if recovered.delivery().plan().is_some_and(|plan| plan.has_only_local_routes()) {
+    let config = Arc::clone(&wiring.delivery.borrow().config);
+    let has_only_local_routes = config.alertmanager.is_none() && config.local_routes.is_some();
+    if !options.is_shadow() && !has_only_local_routes {
+        let silences = Arc::clone(recovered.delivery().silences().table());
+        wiring.upstream.edits.restore(silences, started).await;
+    } else if recovered.delivery().plan().is_some_and(|plan| !plan.has(Root::Main)) {
         wiring.upstream.edits.restore_local().await;
     }
     let comes_last = wiring.delivery.borrow().comes_last();

@@ -43,10 +43,14 @@ impl Engine {
         }
 
         self.backup_on_push_stored(now, &put);
-        self.delivery.put(now, Root::First, put.slot, id, &merged, put.change);
-        if self.delivery.plan.as_ref().is_some_and(|plan| plan.has_second_root()) {
-            let local = self.alerts.at(put.slot)?.state(Audience::SecondRoot);
-            self.delivery.put(now, Root::Second, put.slot, id, &local, put.second_change);
+        for &root in self.delivery.plan.as_ref().map_or_default(|plan| plan.roots()) {
+            let (state, change) = match root {
+                Root::Main => (Arc::clone(&merged), put.change),
+                Root::Local => {
+                    (self.alerts.at(put.slot)?.state(Audience::LocalRoutes), put.local_change)
+                }
+            };
+            self.delivery.put(now, root, put.slot, id, &state, change);
         }
         self.backup_on_push_grouped(now, id, &merged, &put);
         if is_missed {
@@ -74,7 +78,7 @@ impl Engine {
         let (Some(stored), Some(plan)) = (self.alerts.at(slot), self.delivery.plan.clone()) else {
             return;
         };
-        self.delivery.put(now, Root::First, slot, stored.id, &stored.state(Audience::Routes), None);
+        self.delivery.put(now, Root::Main, slot, stored.id, &stored.state(Audience::Routes), None);
         self.delivery.inhibitor.update(&plan, stored.id, &stored.state(Audience::Inhibition));
     }
 

@@ -16,6 +16,7 @@ use super::input::{Handled, LateResend};
 use super::persist::alerts_record::AlertsRecord;
 use super::report::Report;
 use super::routing::plan::Plan;
+use super::routing::root::Root;
 use super::store::alerts::{Capacity, HashedAlert, Origin, StoredAlert};
 use super::store::ends::{Grace, GraceScope};
 use super::store::eviction::Exhausted;
@@ -151,7 +152,7 @@ impl Engine {
 
         // A replacement for Alertmanager and a shadow keep Alertmanager's timeouts.
         let plan = self.delivery.plan.as_deref();
-        let has_default = plan.is_some_and(Plan::has_local_routes)
+        let has_default = plan.is_some_and(|plan| plan.has(Root::Local))
             || (is_only_path && plan.is_none_or(Plan::has_backup));
         let default =
             (has_default && origins.is_rule_at_first_push(&new.alert)).then_some(DEFAULT_GRACE);
@@ -170,7 +171,7 @@ impl Engine {
 
         let mut scope = match plan {
             _ if is_only_path || self.limits.timeout_grace.is_some() => GraceScope::Everyone,
-            Some(plan) if plan.has_second_root() => GraceScope::SecondRoot,
+            Some(plan) if plan.has_backup() => GraceScope::LocalRoutes,
             _ => GraceScope::Routes,
         };
         if new.alert.is_resolved_at(new.alert.updated_at) {

@@ -33,7 +33,7 @@ pub use self::notifications::NotificationsFlags;
 pub use self::storage::StorageFlags;
 pub use self::web::{SIDECAR_ADDRESS, UiMode, WebFlags};
 use crate::config::flags::{FlagSources, Flags, last_wins, reason};
-use crate::config::{Config, FileKind, PagerList};
+use crate::config::{FileKind, PagerList};
 use crate::gossip::ClusterOptions;
 use crate::net::ListenAddress;
 
@@ -163,9 +163,8 @@ impl Options {
         self
     }
 
-    /// When tocsin notifies the receivers of the first root.
-    pub(crate) fn mode(&self, config: &Config) -> DeliveryMode {
-        let is_local = self.config.local_routes.is_some() && config.second_root.is_none();
-        if is_local { DeliveryMode::Always } else { self.config.local }
+    /// Returns true with `--delivery.local=shadow`.
+    pub(crate) fn is_shadow(&self) -> bool {
+        self.config.local == DeliveryMode::Shadow
     }
 }

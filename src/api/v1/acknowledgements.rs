@@ -17,6 +17,7 @@ use super::selection::Selection;
 use crate::api::http::query::{Query, run_filter_query};
 use crate::api::http::response::Response;
 use crate::daemon::Handle;
+use crate::engine::Root;
 use crate::model::{Fingerprint, LabelSet, MatcherMode, Silence, truncate_for_display};
 
 /// How many alerts a response lists.
@@ -112,7 +113,7 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
         "count": found.len(),
         "covered": covered,
         "alsoForwarded": table.live.has_both_paths(),
-        "localRoutes": table.live.delivery.as_ref().is_some_and(|it| it.plan().has_local_routes()),
+        "localRoutes": table.live.delivery.as_ref().is_some_and(|it| it.plan().has(Root::Local)),
         "labels": table.common_labels(found),
         "alerts": listed.iter().map(|index| alert_json(table, *index)).collect::<Vec<_>>(),
         "notifications": notifications(table, found),

@@ -118,8 +118,8 @@ fn count(summaries: &mut Summaries, state: LineState, name: impl Into<Arc<str>>)
 /// will be, and what mutes them.
 pub(super) fn notifications(table: &AlertTable, indexes: &[usize]) -> Vec<Notification> {
     let (mut own, mut upstream) = (Summaries::new(), Summaries::new());
-    let has_second_root = table.live.delivery.iter().any(|it| it.plan().has_second_root());
-    let has_both_paths = table.live.has_both_paths() || has_second_root;
+    let has_local_routes = table.live.delivery.iter().any(|it| it.plan().has(Root::Local));
+    let has_both_paths = table.live.has_both_paths() || has_local_routes;
     for index in indexes {
         let (alert, entry) = (&table.live.alerts[*index], &table.entries[*index]);
         let is_forwarded = add(&mut own, table, alert, entry);
@@ -274,7 +274,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
     let mut inhibitor = None;
     for (group, member, muted) in table.groups(entry) {
         let root = table.live.root_of(group);
-        if withheld.is_some() && root == Root::First {
+        if withheld.is_some() && root == Root::Main {
             continue;
         }
         if let Some(MuteReason::Inhibited(by)) =

@@ -71,11 +71,11 @@ pub(crate) async fn show(
             with_mutes(routes(plan, root, labels.cloned(), None), present.own(plan, root, labels))
         };
         let mut body = match own {
-            Some(plan) => of_root(plan, Root::First, routed),
+            Some(plan) => of_root(plan, plan.root_for_misses(), routed),
             None => json!({ "tree": null, "matched": [] }),
         };
-        if let Some(plan) = own.filter(|plan| plan.has_second_root()) {
-            body["localRoutes"] = of_root(plan, Root::Second, stored.as_ref());
+        if let Some(plan) = own.filter(|plan| plan.roots().len() > 1) {
+            body["localRoutes"] = of_root(plan, Root::Local, stored.as_ref());
         }
         body["notifies"] = json!(Mode::of(own).who());
         body["forwards"] = json!(live.forwards);
@@ -195,7 +195,7 @@ fn alertmanager_routes(
     let received = entries.filter_map(|entry| entry.receives(stored?));
     routes(
         plan,
-        Root::First,
+        Root::Main,
         received,
         paging.filter(|paging| paging.flags().pagers.regex().is_some()),
     )

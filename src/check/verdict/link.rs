@@ -16,7 +16,7 @@ pub enum LinkId {
     Pagers,
     Confirmation,
     Coverage,
-    /// The first root's: the backup, if there is one.
+    /// The backup's if there is one, and else all of tocsin's.
     Receivers,
     /// The receivers of the local routes beside a backup.
     LocalRoutes,

@@ -52,7 +52,7 @@ impl RouteCoverage {
             self.routes.extend(self.plan.routes.matching(&alert.labels));
             self.inhibit_rules.extend(
                 view.inhibitor(
-                    Root::First,
+                    Root::Main,
                     &view.targets(&alert.labels, None),
                     &alert.labels,
                     simulation.run.now,

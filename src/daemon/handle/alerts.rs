@@ -170,8 +170,7 @@ impl Handle {
     #[must_use]
     pub fn route_labels(&self, group: &GroupView) -> BTreeMap<String, String> {
         let prepared = Arc::clone(&self.prepared.borrow());
-        let root = prepared.plan.as_ref().map(|plan| plan.root_of(&group.options.role));
-        let Some(context) = root.and_then(|root| prepared.contexts.get(root as usize)) else {
+        let Some(context) = prepared.context_of(group) else {
             return BTreeMap::new();
         };
         let route = GroupRoute {

@@ -14,7 +14,9 @@ use crate::daemon::backup::alertmanagers::{
     Caller, ChangeNotes, ChangeStatus, FreshCopies, UpstreamSilences,
 };
 use crate::daemon::clock;
-use crate::engine::{DeliveryActivity, DeliveryView, SilenceError, SilenceOrigin, SilenceReach};
+use crate::engine::{
+    DeliveryActivity, DeliveryView, Root, SilenceError, SilenceOrigin, SilenceReach,
+};
 use crate::model::{LabelSet, Silence, SilenceState, printable_line, relabel_for_entry};
 use crate::net::blocking::run_blocking;
 
@@ -203,12 +205,12 @@ impl Handle {
             // Its expiry is handed over, so it is allowed whenever the copy mutes a route in use.
             SilenceOrigin::Copy { was_handed_over } if plan.has_backup() => {
                 !was_handed_over
-                    && !plan.has_local_routes()
+                    && !plan.has(Root::Local)
                     && self.engine.notifying() == DeliveryActivity::Inactive
             }
             // While no Alertmanager can be read, the copy is all that a user can change.
             SilenceOrigin::Copy { .. } => {
-                plan.has_local_routes() && self.upstream.can_read_silences()
+                plan.has(Root::Local) && self.upstream.can_read_silences()
             }
         }
     }

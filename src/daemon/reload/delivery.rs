@@ -14,8 +14,7 @@ use crate::config::{AlertmanagerFile, Config, Coordinator, SubscriberError, Tocs
 use crate::daemon::backup::prometheus::{is_implied, unproven_entry};
 use crate::daemon::clock;
 use crate::daemon::storage::fallback_name;
-use crate::engine::{self, EntryDefinition, Mode, Plan, PlanDefinition, Root};
-use crate::flags::DeliveryMode;
+use crate::engine::{self, EntryDefinition, GroupView, Plan, PlanDefinition};
 use crate::flags::Options;
 use crate::history::Rules;
 use crate::model::IntegrationId;
@@ -33,7 +32,7 @@ pub(crate) struct PreparedDelivery {
     /// The integrations of the other receivers. They may still have to send resolves for a route
     /// that was removed.
     pub(crate) unrouted: Vec<Arc<Integration>>,
-    /// The first root's file, with the receivers of both roots.
+    /// [`Config::leading_root`], with the receivers of both roots.
     pub(crate) file: Option<Arc<AlertmanagerFile>>,
     pub(crate) tocsin: Option<Arc<TocsinFile>>,
     /// Each root's templates, and the environment that they are rendered in.
@@ -133,7 +132,7 @@ pub(crate) fn subscribe(
     let subscribed = (switch.subscribe(), Arc::clone(&switch));
 
     coordinator.subscribe(move |config: &Arc<Config>| {
-        if config.prometheus.is_none() && config.second_root.is_some() {
+        if config.prometheus.is_none() && config.roots().count() > 1 {
             return Err(LOCAL_ROUTES_ALONE.into());
         }
         let outlines = switch.outlines();
@@ -141,7 +140,7 @@ pub(crate) fn subscribe(
             let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
             entries.map(EntryDefinition::from).collect()
         };
-        let prepared = match &config.alertmanager {
+        let prepared = match config.leading_root() {
             None => {
                 PreparedDelivery { rules: Rules::of(config, None), ..PreparedDelivery::default() }
             }
@@ -181,13 +180,10 @@ pub(crate) fn subscribe(
         let switch = Arc::clone(&switch);
         let config = Arc::clone(config);
         let forwards = config.forwards();
-        let is_backup = prepared.plan.as_ref().is_some_and(|plan| plan.has_backup());
         Ok(Box::new(move || {
             if let Some(plan) = &prepared.plan {
                 log_delivery_mode(plan.options(), forwards);
-                if is_backup
-                    && plan.escalations().any(|it| plan.root_of_receiver(&it.from) == Root::First)
-                {
+                if plan.escalates_from_backup() {
                     tracing::warn!(component = "delivery", "{ESCALATION_IN_BACKUP}");
                 }
             }
@@ -214,7 +210,7 @@ fn rules_of(config: &Config, plan: Option<&Arc<Plan>>) -> Rules {
     }
 }
 
-/// `file` is the first root, and `name` gives the name in the group keys.
+/// `file` is [`Config::leading_root`], and `name` gives the name in the group keys.
 fn define(
     config: &Config,
     file: &AlertmanagerFile,
@@ -222,22 +218,21 @@ fn define(
     outlines: &Outlines,
     name: impl Fn() -> Arc<str>,
 ) -> PlanDefinition {
-    if let Some(local) = &config.second_root {
-        let flags = engine::Options {
-            local_name: Some(name()),
-            hides_copies: !options.notifications.copy_silences,
-            ..options.backup(name())
-        };
-        let mut definition = outlines.routes(config, file, flags);
-        definition.add_root(outlines.routes(config, local, engine::Options::default()));
-        return definition;
-    }
-
-    // Without Alertmanagers, tocsin is their replacement.
-    let flags = match (options.mode(config), config.forwards()) {
-        (DeliveryMode::Fallback, true) => options.backup(name()),
-        (DeliveryMode::Always, true) => options.local_routes(name()),
-        (DeliveryMode::Shadow, _) | (_, false) => options.delivery(),
+    let flags = match (&config.alertmanager, &config.local_routes) {
+        (Some(_), Some(local)) => {
+            let flags = engine::Options {
+                local_name: Some(name()),
+                hides_copies: !options.notifications.copy_silences,
+                ..options.backup(name())
+            };
+            let mut both = outlines.routes(config, file, flags);
+            both.add_local_routes(outlines.routes(config, local, engine::Options::default()));
+            return both;
+        }
+        // Without Alertmanagers, tocsin is their replacement.
+        _ if options.is_shadow() || !config.forwards() => options.delivery(),
+        (Some(_), None) => options.backup(name()),
+        (None, _) => options.local_routes(name()),
     };
     outlines.routes(config, file, flags)
 }
@@ -276,7 +271,7 @@ fn prepare(
     };
 
     let mut file = Arc::clone(file);
-    for receiver in config.second_root.iter().flat_map(|local| &local.receivers) {
+    for receiver in config.local_routes.iter().flat_map(|local| &local.receivers) {
         if config.root_of(&receiver.name) != 0 {
             Arc::make_mut(&mut file).receivers.push(receiver.clone());
         }
@@ -374,8 +369,7 @@ fn log_unused(config: &Config) {
 impl PreparedDelivery {
     /// See [`DeliverySwitch`].
     fn unproven(&self) -> Result<Option<Self>, SubscriberError> {
-        let is_backup = |plan: &&Arc<Plan>| plan.has_backup();
-        let plan = self.plan.as_ref().filter(is_backup).filter(|_| is_implied(&self.config));
+        let plan = self.plan.as_ref().filter(|plan| plan.has_backup() && is_implied(&self.config));
         let Some(plan) = plan else { return Ok(None) };
         let entries = self.config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
         let entries = entries.map(|entry| unproven_entry(*entry.hash().as_bytes())).collect();
@@ -406,9 +400,16 @@ impl PreparedDelivery {
         receivers.flat_map(|receiver| receiver.integrations.iter().map(|(id, _)| id))
     }
 
+    /// The templates of the group's root.
+    pub(crate) fn context_of(&self, group: &GroupView) -> Option<&Arc<NotifyContext>> {
+        let plan = self.plan.as_ref()?;
+        let root = plan.root_of(&group.options.role);
+        self.contexts.get(plan.roots().iter().position(|it| *it == root)?)
+    }
+
     /// Returns true for a backup or a shadow. Cluster peers must not wait for either.
     pub(crate) fn comes_last(&self) -> bool {
-        matches!(Mode::of(self.plan.as_deref()), Mode::Backup | Mode::Shadow)
+        self.is_shadow() || self.plan.as_ref().is_some_and(|plan| plan.has_backup())
     }
 
     /// Returns true if notifications are only recorded, not sent.

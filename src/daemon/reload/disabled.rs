@@ -4,9 +4,10 @@
 //! replaces every optional file with a stand-in, and then tries each real one.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
-use crate::config::{Config, ConfigError, Coordinator, FileKind, StandIn};
-use crate::flags::{DeliveryMode, Options};
+use crate::config::{AlertmanagerFile, Config, ConfigError, Coordinator, FileKind, StandIn};
+use crate::flags::Options;
 
 /// A file that was invalid at startup, and still is.
 #[derive(Debug, Clone)]
@@ -28,14 +29,13 @@ pub(crate) enum Part {
 impl Part {
     fn of(stand_in: &StandIn, config: &Config, options: &Options) -> Self {
         let path = &stand_in.path;
+        let is_its_file = |file: &Arc<AlertmanagerFile>| file.route.position.file() == path;
         if config.files.iter().any(|(kind, it, _)| it == path && *kind == FileKind::Tocsin) {
             Self::Jobs
-        } else if options.config.local_routes.as_ref() == Some(path)
-            || options.config.local != DeliveryMode::Fallback
-        {
-            Self::LocalRoutes
-        } else {
+        } else if config.alertmanager.as_ref().is_some_and(is_its_file) && !options.is_shadow() {
             Self::Backup
+        } else {
+            Self::LocalRoutes
         }
     }
 

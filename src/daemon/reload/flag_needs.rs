@@ -2,7 +2,7 @@
 //! a failed startup loses pages.
 
 use crate::config::{Config, Warning, WarningCode};
-use crate::flags::{DeliveryMode, Options};
+use crate::flags::Options;
 
 #[derive(Debug, Clone, Copy)]
 enum Need {
@@ -41,16 +41,13 @@ const NEEDS: &[(&str, Need)] = &[
 
 impl Need {
     fn is_met(self, options: &Options, config: &Config) -> bool {
-        let has_receivers = config.alertmanager.is_some();
-        let has_both = has_receivers && config.forwards();
-        let mode = options.mode(config);
+        let has_receivers = config.leading_root().is_some();
+        let is_beside_alertmanagers = config.forwards() && !options.is_shadow();
         match self {
             Self::Receivers => has_receivers,
-            Self::Backup => has_both && mode == DeliveryMode::Fallback,
-            Self::LocalRoutes => {
-                config.second_root.is_some() || (has_both && mode == DeliveryMode::Always)
-            }
-            Self::BackupOrLocalRoutes => has_both && mode != DeliveryMode::Shadow,
+            Self::Backup => is_beside_alertmanagers && config.alertmanager.is_some(),
+            Self::LocalRoutes => is_beside_alertmanagers && config.local_routes.is_some(),
+            Self::BackupOrLocalRoutes => is_beside_alertmanagers && has_receivers,
             Self::Confirmation => options.backup.confirm,
             Self::Pagers => options.backup.pagers.is_some(),
             Self::ReceiversOrConfirmation => has_receivers || options.backup.confirm,

@@ -21,7 +21,7 @@ use crate::daemon::backup::alertmanagers::logs;
 use crate::daemon::backup::prometheus::implied_config;
 use crate::daemon::clock;
 use crate::discovery::{self, DiscoverySet, TargetGroup, TargetSets};
-use crate::flags::Options;
+use crate::flags::{DeliveryMode, Options};
 use crate::forward::{
     self, AddressError, HttpPost, Post, SetConfig, alertmanagers_from_group, is_own,
 };
@@ -61,7 +61,10 @@ impl Wiring {
             options.config.files.clone(),
             Box::new(|name| std::env::var(name).ok()),
         )
-        .with_local_routes(options.config.local_routes.clone())
+        .with_local_routes(
+            options.config.local_routes.clone(),
+            options.config.local == DeliveryMode::Always,
+        )
         .with_flags_in(options.sources.command_line.config_files())
         .with_matcher_mode(options.config.features.matcher_mode)
         .with_default_prometheus(implied)
@@ -227,7 +230,7 @@ fn forwarding_set(config: &AlertmanagerConfig) -> Result<(SetConfig, Arc<dyn Pos
 fn subscribe_status(coordinator: &mut Coordinator) -> watch::Receiver<Arc<str>> {
     let (publish, text) = watch::channel(Arc::from(""));
     coordinator.subscribe(move |config: &Arc<Config>| {
-        let status_text: Arc<str> = match (&config.alertmanager, &config.prometheus) {
+        let status_text: Arc<str> = match (config.leading_root(), &config.prometheus) {
             (Some(alertmanager), _) => Arc::from(alertmanager.to_yaml()),
             (None, None) => Arc::from(""),
             (None, Some(prometheus)) => {

@@ -309,10 +309,9 @@ impl ForwardingView {
 
                 ReceiverView {
                     name: Arc::clone(&receiver.name),
-                    local_routes: self
-                        .plan
-                        .iter()
-                        .any(|it| it.root_of_receiver(&receiver.name) == Root::Second),
+                    local_routes: self.plan.iter().any(|it| {
+                        it.has_backup() && it.root_of_receiver(&receiver.name) == Root::Local
+                    }),
                     integrations: receiver
                         .integrations
                         .iter()

@@ -70,7 +70,7 @@ impl Engine {
     #[must_use]
     pub fn switch_outcomes(&self, confirms: bool) -> Option<DeliveryInput> {
         let is_sidecar =
-            self.delivery.plan.is_none() || self.has_backup() || self.has_only_local_routes();
+            self.delivery.plan.as_ref().is_none_or(|plan| plan.is_beside_alertmanagers());
         let is_wanted = confirms && is_sidecar;
         (is_wanted != self.backup.outcomes.is_some())
             .then_some(DeliveryInput::HasOutcomes(is_wanted))
@@ -110,10 +110,6 @@ impl Engine {
 impl Engine {
     pub(super) fn has_backup(&self) -> bool {
         self.delivery.plan.as_ref().is_some_and(|plan| plan.backup.is_some())
-    }
-
-    pub(in crate::engine) fn has_only_local_routes(&self) -> bool {
-        self.delivery.plan.as_ref().is_some_and(|plan| plan.has_only_local_routes())
     }
 
     /// When [`Self::backup_on_timer`] is next due.

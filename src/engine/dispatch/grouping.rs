@@ -125,9 +125,8 @@ impl LocalDelivery {
 
     /// The existing groups that `labels` are routed to.
     pub(in crate::engine) fn slots_of(&self, labels: &LabelSet) -> Vec<GroupSlot> {
-        let mut slots = self.slots_in(Root::First, labels);
-        slots.extend(self.slots_in(Root::Second, labels));
-        slots
+        let roots = self.plan.iter().flat_map(|plan| plan.roots());
+        roots.flat_map(|root| self.slots_in(*root, labels)).collect()
     }
 
     /// Those of one root.

@@ -113,7 +113,7 @@ impl Outbox {
     /// twice the limit, so that hanging integrations do not block a working one.
     pub(crate) fn has_capacity(&self, integration: &IntegrationId, plan: &Plan) -> bool {
         let (mut limit, mut in_flight) = (plan.options().max_requests, self.in_flight.len());
-        if plan.has_second_root() {
+        if plan.roots().len() > 1 {
             let root_of = |id: &IntegrationId| plan.root_of_receiver(&id.receiver);
             let own = self.counts.iter().filter(|(id, _)| root_of(id) == root_of(integration));
             (limit, in_flight) = (limit.div_ceil(2), own.map(|(_, count)| count).sum());

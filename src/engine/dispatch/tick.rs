@@ -161,7 +161,7 @@ impl LocalDelivery {
                 nflog: &mut self.nflog,
                 firings: &mut self.firings,
                 needs,
-                timeouts: plan.holds_timeouts().then_some(&self.timeouts),
+                timeouts: plan.is_beside_alertmanagers().then_some(&self.timeouts),
                 due: due.as_deref(),
                 counts: &mut self.counts,
                 balance: &mut self.balance,

@@ -122,9 +122,9 @@ impl Inhibitor {
         self.set(plan, root, id, &alert.labels, Some(alert));
     }
 
-    /// The same for the first root.
+    /// The same for the main root.
     pub fn update(&mut self, plan: &Plan, id: AlertId, alert: &Arc<Alert>) {
-        self.update_in(plan, Root::First, id, alert);
+        self.update_in(plan, Root::Main, id, alert);
     }
 
     /// Forgets an alert that left the store.
@@ -204,7 +204,7 @@ impl Inhibitor {
             .find_map(|target| self.muted_as(plan, root, target, labels, now))
     }
 
-    /// The same for the first root.
+    /// The same for the main root.
     #[must_use]
     pub fn muted_by<'a>(
         &'a self,
@@ -213,7 +213,7 @@ impl Inhibitor {
         now: Timestamp,
         scratch: &mut Vec<u32>,
     ) -> Option<(usize, &'a Arc<Alert>)> {
-        self.muted_in(plan, Root::First, labels, now, scratch)
+        self.muted_in(plan, Root::Main, labels, now, scratch)
     }
 
     /// Like [`Self::muted_in`], for one rule of which `labels` is a target.

@@ -36,12 +36,23 @@ pub struct SilenceNote {
     pub(crate) entries: BTreeMap<EntryKey, EntryStatus>,
 }
 
+/// What becomes of a silence that a user makes in tocsin.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum NewSilences {
+    /// It mutes everything, because tocsin stands in for Alertmanager.
+    #[default]
+    MuteAll,
+    /// It mutes only the local routes.
+    StayLocal,
+    /// With a backup, tocsin creates it in the Alertmanagers too.
+    HandedOver,
+}
+
 #[derive(Debug, Clone, Default)]
 pub struct SilenceOwners {
     pub(crate) clusters: Clusters,
     pub(crate) lineage: Lineage,
-    has_local_routes: bool,
-    has_backup: bool,
+    new_silences: NewSilences,
     /// Whether only the silences that name `PagesMissed` mute it.
     follows_names: bool,
     /// `--silences.copy=false` with two roots.
@@ -54,7 +65,11 @@ pub struct SilenceOwners {
 impl SilenceOwners {
     /// Follows a new plan. Returns true if its entries differ.
     pub(super) fn set_plan(&mut self, plan: &Plan) -> bool {
-        (self.has_local_routes, self.has_backup) = (plan.has_local_routes(), plan.has_backup());
+        self.new_silences = match plan.roots() {
+            _ if plan.has_backup() => NewSilences::HandedOver,
+            [Root::Local] => NewSilences::StayLocal,
+            _ => NewSilences::MuteAll,
+        };
         self.follows_names = plan.reports_missed_pages();
         self.hides_copies = plan.options().hides_copies;
         let identities =
@@ -88,7 +103,7 @@ impl SilenceOwners {
     /// Returns true if a new silence from a peer or a file must be a copy. With a backup, users' silences are
     /// handovers.
     pub(in crate::engine) fn is_shared_copy(&self, silence: &Silence) -> bool {
-        self.has_backup
+        self.new_silences == NewSilences::HandedOver
             && !silence.is_acknowledgement()
             && self.origin(&silence.id) == SilenceOrigin::Local
     }
@@ -96,7 +111,7 @@ impl SilenceOwners {
     /// Returns true if peers and the `silences` file get this silence. They learn no origin, so beside
     /// only local routes, a copy would pass for a local silence.
     pub(crate) fn is_shared(&self, id: &str) -> bool {
-        self.has_backup || !self.has_local_routes || !self.origin(id).is_copy()
+        self.new_silences != NewSilences::StayLocal || !self.origin(id).is_copy()
     }
 
     /// The configured entries.
@@ -126,7 +141,7 @@ impl SilenceOwners {
             SilenceOrigin::Local | SilenceOrigin::Handover { is_anonymous: true }
         );
         let mut guarded = self.indexed().filter(|(_, entry)| entry.has_credentials);
-        self.has_backup
+        self.new_silences == NewSilences::HandedOver
             && !stays_here
             && guarded.any(|(index, _)| keys.is_none_or(|keys| self.clusters.share(keys, index)))
     }
@@ -137,11 +152,12 @@ impl SilenceOwners {
     }
 
     pub(crate) fn reach(&self, silence: &Silence) -> SilenceReach {
-        let forwards = self.has_backup || self.has_local_routes;
         match self.origin(&silence.id) {
-            _ if !forwards || silence.is_acknowledgement() => SilenceReach::Complete,
+            _ if self.new_silences == NewSilences::MuteAll || silence.is_acknowledgement() => {
+                SilenceReach::Complete
+            }
             SilenceOrigin::Copy { .. } => SilenceReach::Complete,
-            _ if !self.has_backup => SilenceReach::LocalRoutes,
+            _ if self.new_silences == NewSilences::StayLocal => SilenceReach::LocalRoutes,
             SilenceOrigin::Local => SilenceReach::LocalRoutesAndBackup,
             SilenceOrigin::Handover { is_anonymous } => {
                 let has_copy =
@@ -164,7 +180,7 @@ impl SilenceOwners {
     /// Returns false if the root ignores a silence because it was made in an Alertmanager.
     pub(super) fn is_followed_in(&self, root: Root, id: &str) -> bool {
         let is_theirs = || self.origin(id) == SilenceOrigin::Copy { was_handed_over: false };
-        !(self.hides_copies && root == Root::Second && is_theirs())
+        !(self.hides_copies && root == Root::Local && is_theirs())
     }
 
     /// An alert's labels at each entry that relabels.

@@ -405,7 +405,7 @@ impl Silences {
     ) {
         let newest = self.table.acknowledgements_below;
         if newest > 0 && self.matches.get(id).is_none_or(|matched| matched.next < newest) {
-            self.mutes(Root::First, id, labels, now);
+            self.mutes(Root::Main, id, labels, now);
         }
     }
 
@@ -421,14 +421,15 @@ impl Silences {
         silences.filter(move |silence| silence.starts_at <= now && silence.is_acknowledgement())
     }
 
-    /// Like [`Self::muted_by`] for the first root, with only the silences that are already known to match.
+    /// Like [`Self::muted_by`] for the main root, with only the silences that are already known to
+    /// match.
     pub(in crate::engine) fn known_mute(
         &self,
         id: AlertId,
         labels: &LabelSet,
         now: Timestamp,
     ) -> Option<&Silence> {
-        Some(self.matches.get(id)?.first_muting(Root::First, labels, &self.table, now)?)
+        Some(self.matches.get(id)?.first_muting(Root::Main, labels, &self.table, now)?)
     }
 
     /// If only some clusters have silenced an alert: the hashes of all entries that will not page for

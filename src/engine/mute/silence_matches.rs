@@ -126,8 +126,8 @@ impl SilenceMatches {
 impl MatchedSilences {
     fn has_enough(&self, labels: &LabelSet, table: &SilenceTable, now: Timestamp) -> bool {
         self.numbers.as_ref().is_some_and(|numbers| numbers.len() >= MAX_CACHED_MATCHES)
-            // What mutes the second root mutes the first too.
-            && self.first_muting(Root::Second, labels, table, now).is_some()
+            // The local routes may ignore some silences. What mutes them mutes the backup too.
+            && self.first_muting(Root::Local, labels, table, now).is_some()
     }
 
     /// Compares the alert with the silences that are new to it. Returns false if `slice` ran out
@@ -254,7 +254,7 @@ mod tests {
         assert_eq!(silences.compared(), 4 * 100);
         let muted: Vec<bool> = (1..)
             .zip(&alerts)
-            .map(|(id, labels)| silences.muted_by(Root::First, AlertId(id), labels, NOW).is_some())
+            .map(|(id, labels)| silences.muted_by(Root::Main, AlertId(id), labels, NOW).is_some())
             .collect();
         assert_eq!(muted, [true; 4], "by the silences of 7, 17, 27 and 37");
         assert!(silences.merge(silence(100, ".*-1.*"), NOW + Duration::from_hours(2), NOW));
@@ -283,8 +283,8 @@ mod tests {
             silences.table().muting(&labels, &silences.matches.matching(AlertId(1)), NOW).len(),
             100
         );
-        assert!(silences.muted_by(Root::First, AlertId(1), &labels, later(99)).is_some());
-        assert!(silences.muted_by(Root::First, AlertId(1), &labels, later(101)).is_none());
+        assert!(silences.muted_by(Root::Main, AlertId(1), &labels, later(99)).is_some());
+        assert!(silences.muted_by(Root::Main, AlertId(1), &labels, later(101)).is_none());
     }
 
     #[test]
@@ -317,12 +317,12 @@ mod tests {
             silences.compare_ahead(&store, now);
             assert!(!silences.matches.is_behind());
             assert_eq!(
-                silences.muted_by(Root::First, AlertId(1), &labels, now).is_some(),
+                silences.muted_by(Root::Main, AlertId(1), &labels, now).is_some(),
                 expected,
                 "{why}"
             );
             assert_eq!(
-                silences.muted_by(Root::First, AlertId(2), &labels, now).is_some(),
+                silences.muted_by(Root::Main, AlertId(2), &labels, now).is_some(),
                 expected,
                 "{why}: an unknown alert"
             );

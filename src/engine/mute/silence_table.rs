@@ -145,7 +145,7 @@ impl SilenceTable {
         known: &MatchedSilences,
         now: Timestamp,
     ) -> Vec<SmolStr> {
-        self.silencing(Root::First, labels, known, now)
+        self.silencing(Root::Main, labels, known, now)
             .into_iter()
             .map(|silence| silence.id.clone())
             .collect()

@@ -282,7 +282,7 @@ pub(super) fn paths_byte(grace: Grace, is_only_path: bool) -> u8 {
         _ if is_only_path => 2,
         GraceScope::Everyone => 0,
         GraceScope::Routes => 1,
-        GraceScope::SecondRoot => 3,
+        GraceScope::LocalRoutes => 3,
     }
 }
 
@@ -292,7 +292,7 @@ pub(super) fn read_paths(reader: &mut Reader<'_>) -> Result<(GraceScope, bool), 
         0 => Ok((GraceScope::Everyone, false)),
         1 => Ok((GraceScope::Routes, false)),
         2 => Ok((GraceScope::Everyone, true)),
-        3 => Ok((GraceScope::SecondRoot, false)),
+        3 => Ok((GraceScope::LocalRoutes, false)),
         _ => Err(DecodeError::Invalid("paths")),
     }
 }

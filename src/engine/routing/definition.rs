@@ -14,7 +14,7 @@ use smol_str::SmolStr;
 use super::alertmanager_entry::EntryDefinition;
 use super::integration_set::MAX_INTEGRATIONS;
 use super::role::Role;
-use super::root::{Root, SecondRoot};
+use super::root::{LocalOffsets, Root};
 use super::time_interval::ZoneError;
 use crate::model::{
     EscalateWhen, GroupBy, MatchType, Matcher, NamedTimeInterval, RegexError, RelabelError,
@@ -30,8 +30,9 @@ pub struct PlanDefinition {
     pub inhibit_rules: Vec<InhibitRuleDefinition>,
     #[serde(default)]
     pub time_intervals: Vec<NamedTimeInterval>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub second_root: Option<SecondRoot>,
+    /// Set if there are both a backup and local routes.
+    #[serde(default, rename = "second_root", skip_serializing_if = "Option::is_none")]
+    pub local_offsets: Option<LocalOffsets>,
     /// The entries of `alertmanagers`, if tocsin is their backup or their silences mute local routes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<EntryDefinition>,
@@ -40,6 +41,15 @@ pub struct PlanDefinition {
     pub escalations: Vec<EscalationDefinition>,
     #[serde(default)]
     pub options: Options,
+}
+
+impl PlanDefinition {
+    /// Where the local routes begin. `None` if there are none.
+    pub(super) fn local_start(&self) -> Option<LocalOffsets> {
+        let Options { local_name, fallback_name, .. } = &self.options;
+        let is_all_local = local_name.is_some() && fallback_name.is_none();
+        self.local_offsets.or(is_all_local.then(LocalOffsets::default))
+    }
 }
 
 /// A node of the route tree. Fields that are `None` are inherited.
@@ -205,8 +215,10 @@ pub struct Options {
 
 impl Options {
     pub(super) fn role_of(&self, root: Root) -> Role {
-        let backup = self.fallback_name.clone().filter(|_| root == Root::First).map(Role::Backup);
-        backup.or_else(|| self.local_name.clone().map(Role::Local)).unwrap_or_default()
+        match root {
+            Root::Main => self.fallback_name.clone().map_or(Role::Standalone, Role::Backup),
+            Root::Local => self.local_name.clone().map_or(Role::Standalone, Role::Local),
+        }
     }
 }
 

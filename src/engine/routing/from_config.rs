@@ -10,7 +10,7 @@ use super::definition::{
     EscalationDefinition, InhibitRuleDefinition, Integration, MatcherDefinition, Options,
     PlanDefinition, Receiver, RouteDefinition,
 };
-use super::root::SecondRoot;
+use super::root::LocalOffsets;
 use crate::config::alertmanager::{
     InhibitRuleConfig, Located, Outline, ReceiverConfig, RouteConfig, RouteOutline,
 };
@@ -28,7 +28,7 @@ impl PlanDefinition {
             receivers: file.receivers.iter().map(receiver).collect(),
             inhibit_rules: file.inhibit_rules.iter().map(inhibit_rule).collect(),
             time_intervals: intervals.cloned().collect(),
-            second_root: None,
+            local_offsets: None,
             entries: Vec::new(),
             escalations: Vec::new(),
             options,
@@ -58,10 +58,10 @@ impl PlanDefinition {
         }
     }
 
-    /// Adds local routes as the second root. An empty receiver may be in both roots.
-    pub fn add_root(&mut self, local: Self) {
+    /// Adds local routes to a backup's plan. An empty receiver may be in both roots.
+    pub fn add_local_routes(&mut self, local: Self) {
         let first = self.routes.len();
-        self.second_root = Some(SecondRoot {
+        self.local_offsets = Some(LocalOffsets {
             route: first,
             inhibit_rule: self.inhibit_rules.len(),
             time_interval: self.time_intervals.len(),

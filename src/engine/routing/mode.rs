@@ -1,4 +1,5 @@
-//! What the roles of its routes make of the whole tocsin.
+//! One word for the whole tocsin, which the API and the views show. No delivery depends on it: the
+//! engine asks a route for its role.
 
 use super::plan::Plan;
 

@@ -28,11 +28,11 @@ pub struct Plan {
     pub routes: RouteTree,
     receivers: HashMap<Arc<str>, Arc<PlannedReceiver>>,
     pub inhibit_rules: Vec<InhibitRule>,
-    /// Those of the first root.
+    /// Those of the main root.
     pub time_intervals: TimeIntervals,
-    second_time_intervals: TimeIntervals,
-    /// With two roots: the receivers to which the backup's routes and their escalations lead.
-    backup_receivers: Option<HashSet<Arc<str>>>,
+    local_time_intervals: TimeIntervals,
+    /// The receivers to which the backup's routes and their escalations lead.
+    backup_receivers: HashSet<Arc<str>>,
     /// See [`PlanDefinition::entries`].
     pub(crate) entries: Arc<[AlertmanagerEntry]>,
     /// `None` unless tocsin is a backup.
@@ -65,23 +65,22 @@ impl Plan {
             }
         }
 
-        let second = definition.second_root;
+        let local = definition.local_start();
         let all = definition.time_intervals.as_slice();
-        let split = second.and_then(|it| all.split_at_checked(it.time_interval));
-        let [time_intervals, second_time_intervals] = <[_; 2]>::from(split.unwrap_or((all, &[])))
+        let split = local.and_then(|it| all.split_at_checked(it.time_interval));
+        let [time_intervals, local_time_intervals] = <[_; 2]>::from(split.unwrap_or((all, &[])))
             .map(|all| {
                 TimeIntervals::new(all.iter().map(|it| (&it.name, it.intervals.as_slice())))
             });
 
-        let second_route = second.map(|it| it.route);
+        let first_local = local.map(|it| it.route);
         let mut routes =
-            RouteTree::with_roots(&definition.routes, second_route, &definition.options)?;
+            RouteTree::with_roots(&definition.routes, first_local, &definition.options)?;
         for rule in definition.escalations.iter().filter(|rule| receivers.contains_key(&rule.to)) {
             derive_routes(&mut routes, rule)?;
         }
         let of_backup = routes.with_derived().filter(|route| route.options.role.is_backup());
-        let backup_receivers = second
-            .map(move |_| of_backup.map(|route| Arc::clone(&route.options.receiver)).collect());
+        let backup_receivers = of_backup.map(|route| Arc::clone(&route.options.receiver)).collect();
 
         let entries: Arc<[_]> = EntryDefinition::compile_all(&definition.entries)?.into();
         let pagers = definition.options.pagers.as_deref().map(Regex::matcher).transpose();
@@ -90,7 +89,7 @@ impl Plan {
             inhibit_rules: (definition.inhibit_rules.iter().map(InhibitRule::new))
                 .collect::<Result<_, _>>()?,
             time_intervals: time_intervals?,
-            second_time_intervals: second_time_intervals?,
+            local_time_intervals: local_time_intervals?,
             backup: BackupPolicy::new(&definition.options, &entries)?,
             definition,
             routes,
@@ -119,37 +118,53 @@ impl Plan {
 
     #[must_use]
     pub fn roots(&self) -> &'static [Root] {
-        if self.has_second_root() { &[Root::First, Root::Second] } else { &[Root::First] }
+        self.routes.roots()
     }
 
     #[must_use]
-    pub fn has_second_root(&self) -> bool {
-        self.definition.second_root.is_some()
+    pub fn has(&self, root: Root) -> bool {
+        self.roots().contains(&root)
+    }
+
+    /// The root that is told of missed pages: the backup if there is one, and else the only root.
+    #[must_use]
+    pub fn root_for_misses(&self) -> Root {
+        self.roots()[0]
     }
 
     /// A group whose role a reload has removed belongs to the root that remains.
     #[must_use]
     pub(crate) fn root_of(&self, role: &Role) -> Root {
-        if self.has_second_root() && !role.is_backup() { Root::Second } else { Root::First }
+        match self.roots() {
+            [only] => *only,
+            _ if role.is_backup() => Root::Main,
+            _ => Root::Local,
+        }
     }
 
     /// A receiver to which both roots lead, as an escalation's may, counts as the backup's.
     #[must_use]
     pub(crate) fn root_of_receiver(&self, name: &str) -> Root {
-        let is_first = self.backup_receivers.as_ref().is_none_or(|all| all.contains(name));
-        if is_first { Root::First } else { Root::Second }
+        match self.roots() {
+            [only] => *only,
+            _ if self.backup_receivers.contains(name) => Root::Main,
+            _ => Root::Local,
+        }
     }
 
     #[must_use]
     pub fn time_intervals_of(&self, root: Root) -> &TimeIntervals {
-        if root == Root::First { &self.time_intervals } else { &self.second_time_intervals }
+        match root {
+            Root::Main => &self.time_intervals,
+            Root::Local => &self.local_time_intervals,
+        }
     }
 
     /// The root of the inhibition rule with this index.
     #[must_use]
     pub(crate) fn root_of_inhibit_rule(&self, index: usize) -> Root {
-        let is_second = self.definition.second_root.is_some_and(|it| index >= it.inhibit_rule);
-        if is_second { Root::Second } else { Root::First }
+        let is_local = self.definition.local_start().is_some_and(|it| index >= it.inhibit_rule);
+        if is_local { Root::Local } else { Root::Main }
     }
 
     #[must_use]
@@ -167,30 +182,21 @@ impl Plan {
         self.options().fallback_after.is_some()
     }
 
-    #[must_use]
-    pub fn has_local_routes(&self) -> bool {
-        self.options().local_name.is_some()
+    /// Returns true if tocsin forwards to Alertmanagers that are meant to page, unlike a replacement
+    /// or a shadow.
+    pub(in crate::engine) fn is_beside_alertmanagers(&self) -> bool {
+        self.has_backup() || self.has(Root::Local)
     }
 
-    /// Returns true if there are local routes, and no backup.
-    #[must_use]
-    pub fn has_only_local_routes(&self) -> bool {
-        self.has_local_routes() && !self.has_backup()
-    }
-
-    /// Returns true if the first root is told of missed pages, with the alert `PagesMissed`.
+    /// Returns true if [`Self::root_for_misses`] is told of missed pages, with the alert
+    /// `PagesMissed`.
     pub(in crate::engine) fn reports_missed_pages(&self) -> bool {
         self.backup.is_some() || self.options().pagers.is_some()
     }
 
-    /// Returns true if an incident stays open while its alert has only timed out.
-    pub(in crate::engine) fn holds_timeouts(&self) -> bool {
-        self.backup.is_some() || self.has_local_routes()
-    }
-
     /// Returns false for local routes with `--silences.copy=false`.
     pub(crate) fn copies_silences(&self) -> bool {
-        !self.has_only_local_routes() || !self.entries.is_empty()
+        self.has(Root::Main) || !self.entries.is_empty()
     }
 
     #[must_use]
@@ -207,6 +213,11 @@ impl Plan {
     /// The escalations that routes lead to. One may appear several times.
     pub fn escalations(&self) -> impl Iterator<Item = &Arc<Escalation>> {
         self.routes.with_derived().filter_map(|route| route.options.escalation.as_ref())
+    }
+
+    /// Returns true if a rule escalates from one of the backup's receivers.
+    pub(crate) fn escalates_from_backup(&self) -> bool {
+        self.escalations().any(|rule| self.backup_receivers.contains(&rule.from))
     }
 
     /// Returns true unless `at` is outside the rule's `active_time_intervals`.

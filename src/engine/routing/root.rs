@@ -1,4 +1,4 @@
-//! The roots of a plan. A tocsin with a backup and local routes has two, each from its own file.
+//! The roots of a plan. A *root* is the route tree of one file, and a tocsin can have either or both.
 //!
 //! Each root works as if it were alone: it has its own routes, inhibition rules, time intervals, limits
 //! and copy of each alert. They share the receivers' names, the silences and the notification log.
@@ -7,15 +7,17 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Root {
-    /// The only root, or else the backup's. It comes first because `PagesMissed` stores a route's index.
-    First,
-    /// The local routes beside a backup.
-    Second,
+    /// The routes that stand in for Alertmanager: as its backup, its replacement or its shadow. The
+    /// plan of another Alertmanager has only this root.
+    Main,
+    /// The local routes, which get every alert beside the Alertmanagers.
+    Local,
 }
 
-/// The index at which the second root begins in each of a definition's lists.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SecondRoot {
+/// The index at which the local routes begin in each of a definition's lists. They follow the
+/// backup's, because `PagesMissed` stores a route's index.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LocalOffsets {
     /// That route is its own parent, like the first.
     pub route: usize,
     pub inhibit_rule: usize,

@@ -154,8 +154,8 @@ const MIN_INDEXED_CHILDREN: usize = 9;
 #[derive(Debug)]
 pub struct RouteTree {
     routes: Vec<Route>,
-    /// The index of the second root, if there is one.
-    second: Option<usize>,
+    /// The index at which the local routes begin, if there are any.
+    first_local: Option<usize>,
     /// How many routes are not derived.
     defined: usize,
     /// The memory that counts against `MAX_TREE_BYTES`.
@@ -169,16 +169,16 @@ impl RouteTree {
 
     pub(super) fn with_roots(
         definitions: &[RouteDefinition],
-        second: Option<usize>,
+        first_local: Option<usize>,
         options: &Options,
     ) -> Result<Self, PlanError> {
         let mut routes: Vec<Route> = Vec::with_capacity(definitions.len());
         let mut bytes = 0;
         for (route_index, definition) in definitions.iter().enumerate() {
-            let route = if route_index == 0 {
-                root(definition, options.role_of(Root::First))?
-            } else if Some(route_index) == second {
-                root(definition, options.role_of(Root::Second))?
+            let route = if Some(route_index) == first_local {
+                root(definition, options.role_of(Root::Local))?
+            } else if route_index == 0 {
+                root(definition, options.role_of(Root::Main))?
             } else {
                 let parent =
                     routes.get_mut(definition.parent).ok_or(PlanError::Order(route_index))?;
@@ -199,7 +199,7 @@ impl RouteTree {
 
             routes.push(route);
         }
-        if routes.len() <= second.unwrap_or(0) {
+        if routes.len() <= first_local.unwrap_or(0) {
             return Err(PlanError::NoRoutes);
         }
 
@@ -213,7 +213,7 @@ impl RouteTree {
             }
         }
 
-        Ok(Self { defined: routes.len(), routes, second, bytes })
+        Ok(Self { defined: routes.len(), routes, first_local, bytes })
     }
 
     pub(super) fn add_derived(&mut self, route: Route) -> Result<(), PlanError> {
@@ -242,11 +242,22 @@ impl RouteTree {
         self.routes.iter()
     }
 
+    pub(super) fn roots(&self) -> &'static [Root] {
+        match self.first_local {
+            None => &[Root::Main],
+            Some(0) => &[Root::Local],
+            Some(_) => &[Root::Main, Root::Local],
+        }
+    }
+
     /// The indices of a root's routes, without the derived ones. The first is the root itself.
     #[must_use]
     pub fn of(&self, root: Root) -> Range<usize> {
-        let second = self.second.unwrap_or(self.defined);
-        if root == Root::First { 0..second } else { second..self.defined }
+        let first_local = self.first_local.unwrap_or(self.defined);
+        match root {
+            Root::Main => 0..first_local,
+            Root::Local => first_local..self.defined,
+        }
     }
 
     #[must_use]
@@ -262,19 +273,19 @@ impl RouteTree {
     /// The indices of a root's routes that `labels` match, in search order.
     #[must_use]
     pub fn matching_in(&self, root: Root, labels: &LabelSet) -> Vec<usize> {
-        if root == Root::First {
-            return self.matching(labels);
-        }
-
-        // Where there is a backup, only that is told of missed pages.
         let mut found = Vec::new();
-        if let Some(second) = self.second.filter(|_| PagesMissed::of(labels).is_none()) {
-            self.search(second, labels, &mut found);
+        match self.of(root).next() {
+            Some(0) => return self.matching(labels),
+            // Where there is a backup, only that is told of missed pages.
+            Some(top) if PagesMissed::of(labels).is_none() => {
+                _ = self.search(top, labels, &mut found)
+            }
+            _ => {}
         }
         found
     }
 
-    /// The same for the first root.
+    /// The same for the only root, or for the backup's if there are two.
     #[must_use]
     pub fn matching(&self, labels: &LabelSet) -> Vec<usize> {
         let mut found = Vec::new();
@@ -313,7 +324,7 @@ impl RouteTree {
     /// The route that its firings took. After a reload, any to their receiver will do.
     fn addressed_route(&self, to: PagesMissed<'_>) -> Option<usize> {
         let has_receiver = |route: &Route| *route.options.receiver == *to.receiver;
-        let routes = &self.routes[self.of(Root::First)];
+        let routes = &self.routes[self.of(self.roots()[0])];
         if routes.get(to.route).is_some_and(has_receiver) {
             return Some(to.route);
         }

@@ -100,8 +100,8 @@ pub(crate) struct PutResult {
     /// The state as received, before merging.
     pub(crate) received: Arc<Alert>,
     pub(crate) change: Option<Change>,
-    /// The change for the second root, which may have another end.
-    pub(crate) second_change: Option<Change>,
+    /// The change for the local routes, which may see another end.
+    pub(crate) local_change: Option<Change>,
     /// As the routes had it. `None` if the alert is new.
     pub(crate) previous: Option<Arc<Alert>>,
 }
@@ -290,9 +290,9 @@ impl Alerts {
                 is_only_path,
                 claim: Claim::default(),
             };
-            let (change, second_change) = (Some(phase), Some(second_phase(&stored)));
+            let (change, local_change) = (Some(phase), Some(local_phase(&stored)));
             let slot = self.insert_unknown(stored, hash);
-            return Ok(PutResult { slot, received, change, second_change, previous: None });
+            return Ok(PutResult { slot, received, change, local_change, previous: None });
         };
 
         let Some(old) = self.at(slot).map(|stored| stored.state(Audience::Routes)) else {
@@ -311,7 +311,7 @@ impl Alerts {
         let (merged, merged_grace) = merge_states(&old, stored.grace, &received, grace);
         let phase = phase_at(&extended(&merged, merged_grace.in_store()), now);
         let change = change_to(phase, (stored.phase, old.ends_at), now);
-        let second_before = (second_phase(stored), stored.end(Audience::SecondRoot));
+        let local_before = (local_phase(stored), stored.end(Audience::LocalRoutes));
 
         let (old_bytes, bytes) = (bytes_of(&old), bytes_of(&merged));
         if bytes != old_bytes {
@@ -329,8 +329,8 @@ impl Alerts {
             stored.claim = Claim::default();
         }
 
-        let second_change = change_to(second_phase(stored), second_before, now);
-        Ok(PutResult { slot, received, change, second_change, previous: Some(old) })
+        let local_change = change_to(local_phase(stored), local_before, now);
+        Ok(PutResult { slot, received, change, local_change, previous: Some(old) })
     }
 
     pub(super) fn origin_mut(&mut self, slot: AlertSlot) -> Option<&mut Origin> {
@@ -407,8 +407,8 @@ fn phase_at(alert: &Alert, now: Timestamp) -> Change {
     if alert.is_resolved_at(now) { Change::Resolved } else { Change::Firing }
 }
 
-fn second_phase(stored: &StoredAlert) -> Change {
-    if stored.was_pushed_firing(Audience::SecondRoot) { Change::Firing } else { Change::Resolved }
+fn local_phase(stored: &StoredAlert) -> Change {
+    if stored.was_pushed_firing(Audience::LocalRoutes) { Change::Firing } else { Change::Resolved }
 }
 
 /// A push is a change if its phase is another than `before`, or if the alert had timed out.
@@ -453,7 +453,7 @@ fn merge_states(
     merged.ends_at = merged.ends_at - shared.length();
 
     let grace =
-        if grace.scope == GraceScope::SecondRoot && shared.millis == 0 { grace } else { shared };
+        if grace.scope == GraceScope::LocalRoutes && shared.millis == 0 { grace } else { shared };
     (if merged == **received { Arc::clone(received) } else { Arc::new(merged) }, grace)
 }
 

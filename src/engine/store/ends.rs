@@ -5,7 +5,11 @@
 //!
 //! Suppose that Prometheus also sends to two Alertmanagers itself, and tocsin reaches only one. If
 //! tocsin extended the alert there, that one would open the incident and the other would close it,
-//! at every `group_interval`. So by default they get the grace only from an only path.
+//! at every `group_interval`. So by default they get the grace only if tocsin is the alert's *only
+//! path* to them.
+//!
+//! An *event*, which is an alert that no rule engine resends, can have a grace too: it keeps firing
+//! until the backup has been paged. The *main root* is the route tree of the `alertmanager.yml`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,12 +22,12 @@ use crate::model::{Alert, Change, Timestamp};
 pub enum Audience {
     Sender,
     Alertmanagers,
-    /// The first root, the backup's decisions, and the store itself.
+    /// The main root's routes, the backup's decisions, and the store itself.
     Routes,
-    /// The inhibition rules of that root.
+    /// The main root's inhibition rules.
     Inhibition,
-    /// The local routes beside a backup, and their inhibition rules.
-    SecondRoot,
+    /// The local routes, and their inhibition rules.
+    LocalRoutes,
     /// The views, which list an alert while it fires for anyone.
     Anyone,
 }
@@ -32,8 +36,8 @@ impl Root {
     /// The audiences of its routes, and of its inhibition rules.
     pub(in crate::engine) const fn audiences(self) -> (Audience, Audience) {
         match self {
-            Self::First => (Audience::Routes, Audience::Inhibition),
-            Self::Second => (Audience::SecondRoot, Audience::SecondRoot),
+            Self::Main => (Audience::Routes, Audience::Inhibition),
+            Self::Local => (Audience::LocalRoutes, Audience::LocalRoutes),
         }
     }
 }
@@ -45,7 +49,7 @@ pub(in crate::engine) enum GraceScope {
     /// tocsin's own routes, but not the Alertmanagers.
     Routes,
     /// Only the local routes beside a backup. The backup must see the alert end when Alertmanager does.
-    SecondRoot,
+    LocalRoutes,
 }
 
 /// `--alerts.timeout-grace`, or an event's wait for the backup. It is stored, because the flag may
@@ -65,7 +69,7 @@ impl Grace {
 
     /// The grace by which the store merges the alert's states.
     pub(super) fn in_store(self) -> Self {
-        if self.scope == GraceScope::SecondRoot { Self::NONE } else { self }
+        if self.scope == GraceScope::LocalRoutes { Self::NONE } else { self }
     }
 
     pub(in crate::engine) fn length(self) -> Duration {
@@ -83,12 +87,12 @@ impl StoredAlert {
                 Audience::Alertmanagers => {
                     self.grace.scope == GraceScope::Everyone && !self.alert.timeout
                 }
-                Audience::Routes => self.grace.scope != GraceScope::SecondRoot,
+                Audience::Routes => self.grace.scope != GraceScope::LocalRoutes,
                 // An event that only waits for the backup inhibits nothing, and has ended locally.
                 Audience::Inhibition => {
-                    self.grace.scope != GraceScope::SecondRoot && !self.alert.timeout
+                    self.grace.scope != GraceScope::LocalRoutes && !self.alert.timeout
                 }
-                Audience::SecondRoot => !self.alert.timeout,
+                Audience::LocalRoutes => !self.alert.timeout,
                 Audience::Anyone => true,
             };
         if has_grace { self.alert.ends_at + self.grace.length() } else { self.alert.ends_at }

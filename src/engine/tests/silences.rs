@@ -252,7 +252,7 @@ fn matcher_sets_are_ored_and_matchers_are_anded() {
     let mut mutes = |pairs: &[(&str, &str)]| {
         let set = labels(pairs);
         queries += 1;
-        let muted = silences.muted_by(Root::First, AlertId(queries), &set, NOW).is_some();
+        let muted = silences.muted_by(Root::Main, AlertId(queries), &set, NOW).is_some();
         assert_eq!(silences.muting(&set, NOW).len(), usize::from(muted));
         muted
     };

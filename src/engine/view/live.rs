@@ -353,7 +353,7 @@ impl StatusView {
         let targets = self.targets(alert, None);
         next.retain(|next| {
             let root = plan.root_of_receiver(&next.rule.from);
-            !(alert.is_covered && root == Root::First)
+            !(alert.is_covered && root == Root::Main)
                 && self.acknowledgement(alert).is_none()
                 && self.mute_reason_in(root, alert, &targets).is_none()
         });
@@ -363,7 +363,7 @@ impl StatusView {
     /// The active silences that mute an alert.
     #[must_use]
     pub fn silences(&self, alert: &LiveAlert) -> Vec<&Arc<Silence>> {
-        self.silences_in(Root::First, alert)
+        self.silences_in(Root::Main, alert)
     }
 
     fn silences_in(&self, root: Root, alert: &LiveAlert) -> Vec<&Arc<Silence>> {
@@ -387,12 +387,12 @@ impl StatusView {
     /// The silence or inhibition that mutes an alert in all roots. `targets` are its [`Self::targets`].
     #[must_use]
     pub fn mute_reason(&self, alert: &LiveAlert, targets: &[Target]) -> Option<MuteReason> {
-        let first = self.mute_reason_in(Root::First, alert, targets);
-        if !self.delivery.as_ref()?.plan().has_second_root() {
-            return first;
+        let reason_in = |root| self.mute_reason_in(root, alert, targets);
+        match self.delivery.as_ref()?.plan().roots() {
+            [only] => reason_in(*only),
+            _ => reason_in(Root::Local)
+                .filter(|_| alert.is_covered || reason_in(Root::Main).is_some()),
         }
-        let second = self.mute_reason_in(Root::Second, alert, targets);
-        second.filter(|_| first.is_some() || alert.is_covered)
     }
 
     /// The same for one root.
@@ -411,7 +411,7 @@ impl StatusView {
             return Some(MuteReason::Silenced(Arc::clone(silence)));
         }
         // The Alertmanagers have their own inhibition rules. tocsin knows only their silences.
-        if alert.is_covered && root == Root::First {
+        if alert.is_covered && root == Root::Main {
             return None;
         }
         let (_, inhibitor) =
@@ -421,7 +421,7 @@ impl StatusView {
 
     #[must_use]
     pub fn root_of(&self, group: &LiveGroup) -> Root {
-        self.delivery.as_ref().map_or(Root::First, |it| it.plan().root_of(&group.options.role))
+        self.delivery.as_ref().map_or(Root::Main, |it| it.plan().root_of(&group.options.role))
     }
 
     /// The `wanted` silences that match an alert.

@@ -31,7 +31,7 @@ impl StatusView {
     #[must_use]
     pub fn would_silence_upstream(&self, labels: &LabelSet) -> Option<Arc<Silence>> {
         let (table, all) =
-            (self.delivery.as_ref()?.silences(), self.matching_silences(Root::First, labels));
+            (self.delivery.as_ref()?.silences(), self.matching_silences(Root::Main, labels));
         let complete = all.iter().find(|silence| table.owners().is_complete(silence))?;
         table.mute_alertmanagers(&all, labels).then(|| Arc::clone(complete))
     }

@@ -10,7 +10,7 @@ use super::next;
 use super::receivers::{AtReceivers, Decider, Delivery, Failure, Impact, Target, TargetState};
 use super::waits::Wait;
 use crate::engine::{
-    DecisionReason, LiveGroup, LiveMember, NotifyStatus, Plan, Route, RouteOptions,
+    DecisionReason, LiveGroup, LiveMember, NotifyStatus, Plan, Root, Route, RouteOptions,
 };
 use crate::history::records::{NotificationOutcome, NotificationRecord};
 use crate::history::rules::Rule;
@@ -45,7 +45,7 @@ pub(super) fn local_and_backup(
     let labels = evidence.labels.filter(|_| evidence.missing != Some(&Missing::Configuration));
     let routes = plan.zip(labels).map(|(plan, it)| matching_routes(plan, it)).unwrap_or_default();
     let has_backup = plan.is_some_and(Plan::has_backup);
-    let has_local = plan.is_some_and(|plan| plan.has_local_routes() || !has_backup);
+    let has_local = plan.is_some_and(|plan| plan.has(Root::Local) || !has_backup);
 
     // Older releases did not mark the backup's mutes, or its pages by a peer.
     let purpose_of = |record: &NotificationRecord| {

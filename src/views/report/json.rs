@@ -85,8 +85,8 @@ pub(super) fn render(
         report.paging = Some(count_pages(request, activity, &sent, &pages));
     }
 
-    let has_second_root = request.rules.plan().is_some_and(|plan| plan.has_second_root());
-    let has_local_routes = has_second_root || delivers(&request.rules);
+    let has_local_routes =
+        request.rules.plan().is_some_and(|plan| plan.roots().len() > 1) || delivers(&request.rules);
     let mut all = Vec::new();
     if let Some(paging) = &request.scope.paging {
         let firings = activity

@@ -47,7 +47,7 @@ impl Present<'_> {
                 || self.live.would_inhibit_upstream(plan, &labels, |it| entry.receives(it));
             let mute =
                 silence.map(MuteReason::Silenced).or_else(|| source().map(MuteReason::Inhibited));
-            self.add(&mut muted, (plan, Root::First), &labels, mute.as_ref());
+            self.add(&mut muted, (plan, Root::Main), &labels, mute.as_ref());
         }
         muted
     }

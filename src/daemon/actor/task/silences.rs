@@ -11,7 +11,9 @@ use super::EngineTask;
 use crate::daemon::actor::mailbox::SilenceResult;
 use crate::daemon::backup::alertmanagers::{self, Caller, ChangeStatus};
 use crate::daemon::telemetry::notices;
-use crate::engine::{DeliveryInput, Input, SilenceError, SilenceNote, SilenceOrigin, SilenceTable};
+use crate::engine::{
+    DeliveryInput, Input, Root, SilenceError, SilenceNote, SilenceOrigin, SilenceTable,
+};
 use crate::model::{Silence, SilenceState, Timestamp};
 
 impl EngineTask {
@@ -149,7 +151,7 @@ impl EngineTask {
     /// stay in tocsin.
     fn is_local_change(&self, old: &Silence, now: Timestamp) -> bool {
         let plan = self.deps.engine.delivery().plan();
-        plan.is_some_and(|plan| plan.has_only_local_routes())
+        plan.is_some_and(|plan| !plan.has(Root::Main))
             && self.silences().owners().origin(&old.id).is_copy()
             && (old.state_at(now) != SilenceState::Expired
                 || self.deps.upstream.change_status(from_ref(&old.id)) == ChangeStatus::Local)

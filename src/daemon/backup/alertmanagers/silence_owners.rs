@@ -10,7 +10,9 @@ use super::Upstream;
 use super::handover_plan::likeness::Listed;
 use super::handover_plan::tenants::{covers, names_tenants};
 use crate::daemon::clock;
-use crate::engine::{DeliveryInput, DeliveryView, EntryKey, Input, SilenceNote, SilenceOrigin};
+use crate::engine::{
+    DeliveryInput, DeliveryView, EntryKey, Input, Root, SilenceNote, SilenceOrigin,
+};
 use crate::model::{ACKNOWLEDGEMENT, GettableSilence, Timestamp};
 use crate::net::blocking::run_sized;
 use crate::remote::alertmanager::Client;
@@ -109,7 +111,7 @@ fn origins(
                 note.replaces.extend(is_first.then(|| (id.clone(), id)))
             }
             // A silence that was made beside local routes stays tocsin's own, even if a peer lists it.
-            SilenceOrigin::Local if plan.has_only_local_routes() && table.get(&id).is_some() => {}
+            SilenceOrigin::Local if !plan.has(Root::Main) && table.get(&id).is_some() => {}
             SilenceOrigin::Local | SilenceOrigin::Copy { .. } => {
                 if is_first
                     && owners.lineage.predecessor(&id).is_none()

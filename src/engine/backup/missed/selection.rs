@@ -73,7 +73,15 @@ impl Engine {
     /// Returns true if the alert is silenced, inhibited or acknowledged in tocsin.
     pub(super) fn is_held(&self, id: AlertId, labels: &LabelSet, at: Timestamp) -> bool {
         let delivery = &self.delivery;
-        let inhibits = |plan| delivery.inhibitor.muted_by(plan, labels, at, &mut Vec::new());
+        let inhibits = |plan| {
+            delivery.inhibitor.muted_in(
+                plan,
+                Plan::root_for_misses(plan),
+                labels,
+                at,
+                &mut Vec::new(),
+            )
+        };
         delivery.silences.known_mute(id, labels, at).is_some()
             || delivery.plan.as_deref().and_then(inhibits).is_some()
             || self.is_acknowledged(at, id)

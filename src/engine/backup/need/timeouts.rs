@@ -124,8 +124,8 @@ impl Timeouts {
         if self.confirmed.remove(&stored.id) || change == Some(Change::Firing) {
             self.scan_at = self.scan_at.min(now + absence_needed(stored));
         }
-        // Only the second root takes this push for a late resend, and no scan visits a resolve.
-        if stored.phase == Change::Resolved && stored.was_pushed_firing(Audience::SecondRoot) {
+        // Only the local routes take this push for a late resend, and no scan visits a resolve.
+        if stored.phase == Change::Resolved && stored.was_pushed_firing(Audience::LocalRoutes) {
             self.confirmed.insert(stored.id);
         }
 

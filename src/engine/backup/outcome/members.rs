@@ -32,9 +32,13 @@ pub(in crate::engine) enum Receipt {
 }
 
 impl Engine {
-    /// The alert's groups in the first root. A local notification never excuses the backup.
+    /// The alert's groups in the root that is told of missed pages. A local notification never
+    /// excuses the backup.
     pub(super) fn members(&self, id: AlertId) -> Vec<Member<'_>> {
-        self.members_in(Root::First, id)
+        self.delivery
+            .plan
+            .as_ref()
+            .map_or_default(|plan| self.members_in(plan.root_for_misses(), id))
     }
 
     fn members_in(&self, root: Root, id: AlertId) -> Vec<Member<'_>> {
@@ -66,12 +70,10 @@ impl Engine {
 
     /// The alert's groups in the local routes, each once for every pager of its receiver.
     fn at_local_pagers(&self, id: AlertId) -> Vec<(Member<'_>, IntegrationSet)> {
-        let plan = self.delivery.plan.as_ref().filter(|plan| plan.has_local_routes());
-        let Some(plan) = plan else { return Vec::new() };
-        let root = if plan.has_second_root() { Root::Second } else { Root::First };
+        let Some(plan) = &self.delivery.plan else { return Vec::new() };
 
         let mut found = Vec::new();
-        for member @ (group, _) in self.members_in(root, id) {
+        for member @ (group, _) in self.members_in(Root::Local, id) {
             for (bit, (to, _)) in (0..).zip(&group.receiver.integrations) {
                 if plan.pagers.contains(&to.receiver, &to.kind) {
                     found.push((member, IntegrationSet::single(bit)));

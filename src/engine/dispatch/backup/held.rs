@@ -39,7 +39,10 @@ pub(in crate::engine::dispatch) fn is_held(
 impl LocalDelivery {
     /// `None` unless the plan holds the alerts that have timed out.
     pub(in crate::engine) fn held_timeouts(&self) -> Option<&Timeouts> {
-        self.plan.as_ref().is_some_and(|plan| plan.holds_timeouts()).then_some(&self.timeouts)
+        self.plan
+            .as_ref()
+            .is_some_and(|plan| plan.is_beside_alertmanagers())
+            .then_some(&self.timeouts)
     }
 
     /// Returns true if the member is firing, or is held.

@@ -29,7 +29,7 @@ impl LocalDelivery {
         now: Timestamp,
     ) {
         let members = alerts.iter().flat_map(|(id, alert)| {
-            self.slots_in(Root::First, &alert.labels).into_iter().map(move |slot| (slot, *id))
+            self.slots_in(Root::Main, &alert.labels).into_iter().map(move |slot| (slot, *id))
         });
         let members: Vec<(GroupSlot, AlertId)> = members.collect();
         let slots: BTreeSet<GroupSlot> = members.iter().map(|(slot, _)| *slot).collect();

@@ -10,7 +10,6 @@ use crate::engine::backup::need::state::BackupNeeds;
 use crate::engine::backup::pagers::reports_missed_pages;
 use crate::engine::dispatch::group::AggregationGroup;
 use crate::engine::dispatch::local_delivery::LocalDelivery;
-use crate::engine::routing::mode::Mode;
 use crate::model::{AlertId, Timestamp};
 
 /// Whether tocsin itself sends notifications.
@@ -39,10 +38,10 @@ pub struct StrandedCounts {
 impl LocalDelivery {
     #[must_use]
     pub fn activity(&self) -> DeliveryActivity {
-        match Mode::of(self.plan.as_deref()) {
-            Mode::Always => DeliveryActivity::Always,
-            Mode::Backup if !self.is_idle() => DeliveryActivity::Backup,
-            Mode::Backup | Mode::Shadow | Mode::Never => DeliveryActivity::Inactive,
+        match self.plan.as_ref().filter(|plan| !plan.options().shadow) {
+            Some(plan) if !plan.has_backup() => DeliveryActivity::Always,
+            Some(_) if !self.is_idle() => DeliveryActivity::Backup,
+            _ => DeliveryActivity::Inactive,
         }
     }
 

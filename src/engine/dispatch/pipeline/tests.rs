@@ -268,7 +268,7 @@ fn fixture() -> (Plan, Silences) {
         has_timeout: false,
     };
     let definition = PlanDefinition {
-        second_root: None,
+        local_offsets: None,
         entries: Vec::new(),
         escalations: Vec::new(),
         routes: vec![root, child],

@@ -117,7 +117,7 @@ impl Scheduler {
 
         // Receivers often share a rate limit, so all lanes of a root pause for an earlier peer.
         let root_of =
-            |id: &IntegrationId| plan.map_or(Root::First, |it| it.root_of_receiver(&id.receiver));
+            |id: &IntegrationId| plan.map_or(Root::Main, |it| it.root_of_receiver(&id.receiver));
         let mut paused_until = [Timestamp::ZERO; 2];
         for (id, lane) in &self.lanes {
             if let Some(until) = lane.peer_is_urgent_until() {

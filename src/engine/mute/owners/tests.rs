@@ -76,7 +76,7 @@ impl Tocsin {
     fn muted(&mut self) -> Vec<&'static str> {
         let is_muted = |(id, env): &(u64, &str)| {
             let labels = LabelSet::from_iter([("env", *env)]);
-            let is_muted = self.0.mutes(Root::First, AlertId(*id), &labels, NOW);
+            let is_muted = self.0.mutes(Root::Main, AlertId(*id), &labels, NOW);
             assert_eq!(self.0.known_mute(AlertId(*id), &labels, NOW).is_some(), is_muted);
             assert_eq!(self.0.muting(&labels, NOW).is_empty(), !is_muted);
             is_muted

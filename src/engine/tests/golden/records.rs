@@ -38,7 +38,7 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
                 (GraceScope::Everyone, false),
             ]),
         ),
-        ("paths/second-root".to_owned(), with_paths(&[(GraceScope::SecondRoot, false)])),
+        ("paths/second-root".to_owned(), with_paths(&[(GraceScope::LocalRoutes, false)])),
         (
             "joined".to_owned(),
             record::joined(vec![destinations.clone(), rejected.clone()]).unwrap(),

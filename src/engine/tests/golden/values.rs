@@ -178,7 +178,8 @@ pub(super) fn backup_plan() -> Plan {
 pub(super) fn two_roots_plan() -> Plan {
     let mut definition = backup_plan().definition().clone();
     definition.options.local_name = Some("eu".into());
-    definition.add_root(PlanDefinition { receivers: Vec::new(), ..plan().definition().clone() });
+    definition
+        .add_local_routes(PlanDefinition { receivers: Vec::new(), ..plan().definition().clone() });
     Plan::new(definition).unwrap()
 }
 
@@ -225,7 +226,7 @@ pub(super) fn plan() -> Plan {
             equal: vec!["cluster".into()],
         }],
         time_intervals: vec![time_interval("night"), time_interval("day")],
-        second_root: None,
+        local_offsets: None,
         entries: Vec::new(),
         escalations: Vec::new(),
         options: Options {

@@ -354,7 +354,7 @@ impl World {
             Some(routes) if self.has_backup => {
                 let flags = Options { local_name: Some(name.clone()), ..self.flags.backup(name) };
                 let mut both = with(flags, &self.backup);
-                both.add_root(routes.clone());
+                both.add_local_routes(routes.clone());
                 Some(both)
             }
             None if self.has_backup => Some(with(self.flags.backup(name), &self.backup)),

@@ -117,7 +117,7 @@ pub(super) fn restore(
     alerts.sort_unstable_by_key(|(_, stored)| stored.id);
     for (slot, stored) in alerts {
         let change = (!grouped.contains(&stored.id)).then_some(Change::Firing);
-        engine.delivery.put(now, Root::First, slot, stored.id, &stored.alert, change);
+        engine.delivery.put(now, Root::Main, slot, stored.id, &stored.alert, change);
     }
 
     // Finds the orphaned members and fills the inhibitor.
