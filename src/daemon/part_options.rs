@@ -57,12 +57,12 @@ impl Options {
             max_alerts: self.alerts.max,
             max_bytes: self.alerts.max_bytes.unwrap_or_else(|| memory::available() / 2),
             per_alertname: usize::try_from(self.alerts.per_alertname_limit).unwrap_or(0),
-            end_expiry: self.forwarding.resolved_retention,
+            retry_resolved_for: self.forwarding.resolved_retention,
             late_max_age: self.forwarding.late_max_age,
-            resolved_retention: self
+            keep_resolved_for: self
                 .alerts
                 .gc_interval
-                .unwrap_or_else(|| StoreLimits::default().resolved_retention),
+                .unwrap_or_else(|| StoreLimits::default().keep_resolved_for),
             timeout_grace: self.alerts.timeout_grace,
             timeout_grace_except: except.cloned().chain(switches).collect(),
             switches: flags.switch_names().map(str::to_owned).collect(),

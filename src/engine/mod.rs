@@ -63,7 +63,7 @@ pub use input::{DeliveryInput, Handled, Input, LateResend};
 pub use mute::budget::WorkBudget;
 pub use mute::clusters::EntryStatus;
 pub use mute::inhibit::Target;
-pub use mute::origin::{SilenceOrigin, SilenceReach};
+pub use mute::origin::{SilenceOrigin, SilenceScope};
 pub use mute::owners::SilenceNote;
 pub use mute::silence::SilenceError;
 pub use mute::silence_table::{SilenceCounts, SilenceQuery, SilenceTable};

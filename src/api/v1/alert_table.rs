@@ -13,7 +13,7 @@ use crate::api::http::cache::ResponseCache;
 use crate::api::http::response::Response;
 use crate::daemon::{ConfirmationSummary, Handle, UpstreamSilences};
 use crate::engine::{
-    LiveAlert, LiveGroup, LiveMember, Mode, MuteReason, Pagers, Paging, SilenceReach, StatusView,
+    LiveAlert, LiveGroup, LiveMember, Mode, MuteReason, Pagers, Paging, SilenceScope, StatusView,
     Target, Withheld, muted_in_all,
 };
 use crate::history::{GroupMute, Reach, leading_page};
@@ -178,7 +178,7 @@ impl Row {
 #[derive(Debug)]
 pub(super) struct AlertTable {
     source: Arc<StatusView>,
-    /// `source` with its kept events.
+    /// `source` with the events that are still forwarded.
     pub(super) live: Arc<StatusView>,
     /// Set if tocsin only forwards alerts.
     pub(super) upstream: Option<Arc<UpstreamSilences>>,
@@ -222,7 +222,7 @@ impl AlertTable {
         confirmation: Option<Arc<ConfirmationSummary>>,
         before: Option<&Self>,
     ) -> Self {
-        let live = source.with_kept_events();
+        let live = source.with_still_forwarded();
         let muted = muted(&live);
         let known = indexes_in(before.map_or(&[], |before| &before.live.alerts), &live.alerts);
         let memberships = memberships(&live);
@@ -485,7 +485,7 @@ fn is_silenced(live: &StatusView, alert: &LiveAlert) -> bool {
         return true;
     };
     let silences = live.silences(alert);
-    let is_waiting = |it: &&Arc<Silence>| table.owners().reach(it) == SilenceReach::Waiting;
+    let is_waiting = |it: &&Arc<Silence>| table.owners().scope(it) == SilenceScope::Waiting;
     table.mute_alertmanagers(&silences, &alert.alert.labels)
         || (!alert.is_covered && silences.iter().any(is_waiting))
 }

@@ -242,7 +242,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
             }
             let owners = table.live.delivery.as_ref().map(|it| it.silences().owners());
             let note = table.notes.get(&silence.id).map(String::as_str);
-            if let Some(note) = note.or_else(|| owners?.reach(silence).note()) {
+            if let Some(note) = note.or_else(|| owners?.scope(silence).note()) {
                 summary.note = Some(note.to_owned());
             }
             if entry.state == AlertState::Acknowledged {

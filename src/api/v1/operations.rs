@@ -108,7 +108,7 @@ pub(crate) async fn queues(daemon: &Handle, drops: &RelabelDrops, query: Option<
     let lists_pending = Query::new(query).boolean("pending", false);
     let live = if has_failure || lists_pending { daemon.live().await } else { None };
     body["data"]["expectedAlerts"] = run_blocking(|| {
-        let listed = live.as_ref().map(StatusView::with_kept_events);
+        let listed = live.as_ref().map(StatusView::with_still_forwarded);
         jobs.iter().map(|job| job_json(job, listed.as_deref())).collect()
     });
 

@@ -18,7 +18,7 @@ use crate::model::{MatcherMode, Timestamp};
 pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Response {
     let file = daemon.alertmanager_config();
     let alerts = if Query::new(query).boolean("waiting", false) {
-        daemon.alerts_with_kept_events().await
+        daemon.alerts_with_still_forwarded().await
     } else {
         daemon.alerts().await
     };

@@ -100,7 +100,7 @@ fn push_silence(
         warning: Option<String>,
     }
     let warning = silence.warning(now);
-    let note = view.silences().owners().reach(silence).note();
+    let note = view.silences().owners().scope(silence).note();
     let note = note.filter(|_| silence.api_state_at(now) != SilenceState::Expired);
     let note = change_note.or_else(|| note.map(str::to_owned));
     let silence = GettableSilence { note, ..GettableSilence::new(silence, now) };
@@ -148,7 +148,7 @@ pub(crate) async fn post(
 
     let result = daemon.set_silence(silence, caller).await;
     if let Ok(id) = &result
-        && let Some(warning) = daemon.reach_warning(id).await
+        && let Some(warning) = daemon.scope_warning(id).await
     {
         let body = json!({ "silenceID": id.as_str(), "warning": warning });
         return response::json(StatusCode::OK, format!("{body}\n"));

@@ -34,7 +34,7 @@ impl Expire {
         self.amtool.run_as(EXPIRE_USER_AGENT, async |client| {
             let now = ApiTime::utc(now());
             let resolved: Vec<PostableAlert> = client
-                .alerts_with_kept_events(&query)
+                .alerts_with_still_forwarded(&query)
                 .await?
                 .into_iter()
                 .map(|alert| PostableAlert {

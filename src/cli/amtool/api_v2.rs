@@ -154,7 +154,7 @@ impl ApiV2 {
 
     /// Like [`Self::alerts`], with the events that a tocsin keeps past their timeout. Alertmanager
     /// ignores the additional parameter.
-    pub(in crate::cli) async fn alerts_with_kept_events(
+    pub(in crate::cli) async fn alerts_with_still_forwarded(
         &self,
         query: &AlertQuery,
     ) -> Result<Vec<GettableAlert>, ApiError> {

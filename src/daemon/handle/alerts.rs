@@ -136,8 +136,11 @@ impl Handle {
     }
 
     /// Like [`Self::alerts`], with the events that tocsin keeps past their timeout.
-    pub(crate) async fn alerts_with_kept_events(&self) -> Vec<AlertView> {
-        self.engine.read(|state| state.engine.firing_or_kept(state.now)).await.unwrap_or_default()
+    pub(crate) async fn alerts_with_still_forwarded(&self) -> Vec<AlertView> {
+        self.engine
+            .read(|state| state.engine.firing_or_forwarded(state.now))
+            .await
+            .unwrap_or_default()
     }
 
     /// A copy of the routes, silences and inhibitions that can be queried without blocking the

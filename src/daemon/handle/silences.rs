@@ -15,7 +15,7 @@ use crate::daemon::backup::alertmanagers::{
 };
 use crate::daemon::clock;
 use crate::engine::{
-    DeliveryActivity, DeliveryView, Root, SilenceError, SilenceOrigin, SilenceReach,
+    DeliveryActivity, DeliveryView, Root, SilenceError, SilenceOrigin, SilenceScope,
 };
 use crate::model::{LabelSet, Silence, SilenceState, printable_line, relabel_for_entry};
 use crate::net::blocking::run_blocking;
@@ -176,17 +176,17 @@ impl Handle {
     }
 
     /// Says so if a silence that has just been set does not mute the Alertmanagers.
-    pub(crate) async fn reach_warning(&self, id: &SmolStr) -> Option<&'static str> {
+    pub(crate) async fn scope_warning(&self, id: &SmolStr) -> Option<&'static str> {
         let view = self.engine.delivery().await?;
-        match view.silences().owners().reach(view.silences().get(id)?) {
-            SilenceReach::Complete => None,
-            SilenceReach::LocalRoutes => match self.upstream.change_status(from_ref(id)) {
+        match view.silences().owners().scope(view.silences().get(id)?) {
+            SilenceScope::Complete => None,
+            SilenceScope::LocalRoutes => match self.upstream.change_status(from_ref(id)) {
                 ChangeStatus::Local => Some(LOCAL_CHANGE),
                 _ => Some(ONLY_LOCAL_ROUTES),
             },
-            SilenceReach::LocalRoutesAndBackup => Some(ONLY_OWN_ROUTES),
-            SilenceReach::Waiting => Some(WAITING),
-            SilenceReach::Withheld => Some(WITHHELD),
+            SilenceScope::LocalRoutesAndBackup => Some(ONLY_OWN_ROUTES),
+            SilenceScope::Waiting => Some(WAITING),
+            SilenceScope::Withheld => Some(WITHHELD),
         }
     }
 

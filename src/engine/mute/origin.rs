@@ -53,7 +53,7 @@ impl SilenceOrigin {
 
 /// Whether a silence mutes the Alertmanagers too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SilenceReach {
+pub enum SilenceScope {
     /// It does, or tocsin stands in for them.
     Complete,
     LocalRoutes,
@@ -65,7 +65,7 @@ pub enum SilenceReach {
     Withheld,
 }
 
-impl SilenceReach {
+impl SilenceScope {
     /// What every view shows beside the silence.
     #[must_use]
     pub const fn note(self) -> Option<&'static str> {

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
 use super::clusters::{Clusters, EntryStatus};
-use super::origin::{Lineage, SilenceOrigin, SilenceReach};
+use super::origin::{Lineage, SilenceOrigin, SilenceScope};
 use super::silence_table::StoredSilence;
 use crate::engine::routing::alertmanager_entry::{AlertmanagerEntry, EntryKey};
 use crate::engine::routing::plan::Plan;
@@ -151,30 +151,30 @@ impl SilenceOwners {
         self.clusters.entries.iter().any(|entry| entry.has_credentials)
     }
 
-    pub(crate) fn reach(&self, silence: &Silence) -> SilenceReach {
+    pub(crate) fn scope(&self, silence: &Silence) -> SilenceScope {
         match self.origin(&silence.id) {
             _ if self.new_silences == NewSilences::MuteAll || silence.is_acknowledgement() => {
-                SilenceReach::Complete
+                SilenceScope::Complete
             }
-            SilenceOrigin::Copy { .. } => SilenceReach::Complete,
-            _ if self.new_silences == NewSilences::StayLocal => SilenceReach::LocalRoutes,
-            SilenceOrigin::Local => SilenceReach::LocalRoutesAndBackup,
+            SilenceOrigin::Copy { .. } => SilenceScope::Complete,
+            _ if self.new_silences == NewSilences::StayLocal => SilenceScope::LocalRoutes,
+            SilenceOrigin::Local => SilenceScope::LocalRoutesAndBackup,
             SilenceOrigin::Handover { is_anonymous } => {
                 let has_copy =
                     |index| self.lineage.successors(&silence.id).any(|id| self.holds(id, index));
                 let lacking =
                     self.indexed().filter(|(at, _)| self.holds(&silence.id, *at) && !has_copy(*at));
                 match lacking.map(|(_, entry)| is_anonymous && entry.has_credentials).max() {
-                    None => SilenceReach::Complete,
-                    Some(true) => SilenceReach::Withheld,
-                    Some(false) => SilenceReach::Waiting,
+                    None => SilenceScope::Complete,
+                    Some(true) => SilenceScope::Withheld,
+                    Some(false) => SilenceScope::Waiting,
                 }
             }
         }
     }
 
     pub(crate) fn is_complete(&self, silence: &Silence) -> bool {
-        self.reach(silence) == SilenceReach::Complete
+        self.scope(silence) == SilenceScope::Complete
     }
 
     /// Returns false if the root ignores a silence because it was made in an Alertmanager.

@@ -22,8 +22,8 @@ use crate::engine::forwarding::ledger::state::EventTimeout;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, Timestamp};
 
-/// Versions 9 to 11 have only this: for each destination, its kept events with their timeouts there.
-pub(super) const KEPT_EVENTS: u8 = 30;
+/// Versions 9 to 11 have only this: for each destination, when each event times out there.
+pub(super) const EVENT_TIMEOUTS: u8 = 30;
 pub(super) const FORWARDING: u8 = 34;
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
@@ -83,7 +83,7 @@ pub(super) fn restore(
                 stored = read::<v12::StoredDestination>(content)?
             }
             FORWARDING => stored = read::<StoredDestination>(content)?,
-            KEPT_EVENTS => stored.destinations = read_kept_events(content)?,
+            EVENT_TIMEOUTS => stored.destinations = read_event_timeouts(content)?,
             _ => {}
         }
     }
@@ -113,9 +113,9 @@ fn read<D: DeserializeOwned + Into<StoredDestination>>(
     })
 }
 
-fn read_kept_events(content: &[u8]) -> Result<Vec<StoredDestination>, DecodeError> {
+fn read_event_timeouts(content: &[u8]) -> Result<Vec<StoredDestination>, DecodeError> {
     let all: Vec<BTreeMap<AlertId, Option<Timestamp>>> =
-        Reader::new(content).value("kept events")?;
+        Reader::new(content).value("event timeouts")?;
     let upgrade = |timeouts: BTreeMap<_, Option<_>>| StoredDestination {
         timeouts: timeouts
             .into_iter()

@@ -43,16 +43,16 @@ impl Engine {
         let limits = self.limits.clone();
         let is_safe = |(slot, stored): &(AlertSlot, &StoredAlert)| match stored.phase {
             Change::Firing if old.ledger.is_pending(*slot) && !old.ledger.is_accepted(*slot) => {
-                let is_recent = now.since(stored.alert.updated_at) < limits.end_expiry;
+                let is_recent = now.since(stored.alert.updated_at) < limits.retry_resolved_for;
                 is_recent && (stored.alert.timeout || stored.fires(Audience::Routes, now))
             }
             Change::Firing => {
-                stored.fires(Audience::Routes, now) && ran_since < limits.resolved_retention
+                stored.fires(Audience::Routes, now) && ran_since < limits.keep_resolved_for
             }
             Change::Resolved => {
                 let is_pending = old.ledger.is_pending(*slot)
                     || old.delivery.holds(stored.id, &stored.alert.labels);
-                is_pending && now.since(stored.resolved_at()) < limits.end_expiry
+                is_pending && now.since(stored.resolved_at()) < limits.retry_resolved_for
             }
         };
 

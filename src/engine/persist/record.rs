@@ -11,7 +11,7 @@
 //! - 5 attempted: the destination, then 1 if it accepted the request.
 //! - 11 rejected: the destination, the alert's id and the reason.
 //! - 14 restarted: the destination, if it had a change that was still owed.
-//! - 15 unreachable: the destination, if a kept event timed out there meanwhile.
+//! - 15 unreachable: the destination, if an event timed out there meanwhile.
 //! - 16 removed: the destination, then its `RemovedOutcome`, as a value.
 //! - 17 late: a `LateStep`, as a value.
 //! - 18 claimed: pairs of an id and its `Claim`, as a value.

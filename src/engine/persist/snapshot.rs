@@ -17,7 +17,7 @@
 //! - 20 rejected: oldest first, each with its destination, labels, reason, time and count.
 //! - 21 timeouts, 23 overdue alerts, 24 evidence and 25 withheld alerts: see `backup_snapshot`.
 //! - 27 the direct path, 31 the awaited events, 32 the missed pages and 33 the lost events: likewise.
-//! - 34 forwarding, which has replaced 30 kept events: see `ledger_snapshot`.
+//! - 34 forwarding, which has replaced 30 event timeouts: see `ledger_snapshot`.
 //! - 40 claims: pairs of an id and its `Claim`, as a value.
 
 use std::collections::VecDeque;
@@ -33,7 +33,7 @@ use super::codec::{
 };
 use super::delivery_snapshot;
 use super::delivery_snapshot::SILENCE_OWNERS;
-use super::ledger_snapshot::{self, FORWARDING, KEPT_EVENTS};
+use super::ledger_snapshot::{self, EVENT_TIMEOUTS, FORWARDING};
 use super::legacy::{self, v9, v12, v13};
 use super::record::READABLE;
 use super::record_kind::DELIVERY;
@@ -239,7 +239,7 @@ impl Snapshot {
                 | OPEN_FIRINGS
                 | AWAITED_EVENTS
                 | MISSED_PAGES
-                | KEPT_EVENTS
+                | EVENT_TIMEOUTS
                 | FORWARDING
                 | CLAIMS
                 | LOST_EVENTS => snapshot.delivery.push((section, bytes)),

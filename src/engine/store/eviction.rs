@@ -218,7 +218,7 @@ impl Engine {
 
         let due = self.swept_at;
         let grace = self.delivery.grace;
-        let retention = self.limits.resolved_retention;
+        let retention = self.limits.keep_resolved_for;
         let is_expired = |slot: AlertSlot, stored: &StoredAlert| {
             let alert = &stored.alert;
             let is_unnoticed = stored.phase == Change::Firing

@@ -17,13 +17,13 @@ pub struct StoreLimits {
     /// `--alerts.per-alertname-limit`. New alerts beyond it are dropped. 0 means no limit.
     pub per_alertname: usize,
     /// How long a resolve, or an event without `endsAt`, is still sent.
-    pub end_expiry: Duration,
+    pub retry_resolved_for: Duration,
     /// `--alertmanager.late-max-age`
     pub late_max_age: Duration,
     /// How long after its `endsAt` a resolved alert is kept once nothing is pending. Rule engines
     /// resend a resolve for 15 minutes, and the resend of a removed alert would count as a new
     /// change.
-    pub resolved_retention: Duration,
+    pub keep_resolved_for: Duration,
     /// `--alerts.timeout-grace`, if it is set.
     pub timeout_grace: Option<Duration>,
     /// `--alerts.timeout-grace-except`
@@ -38,9 +38,9 @@ impl Default for StoreLimits {
             max_alerts: 1_000_000,
             max_bytes: usize::MAX,
             per_alertname: 0,
-            end_expiry: Duration::from_secs(24 * 3600),
+            retry_resolved_for: Duration::from_secs(24 * 3600),
             late_max_age: Duration::from_hours(24),
-            resolved_retention: Duration::from_secs(20 * 60),
+            keep_resolved_for: Duration::from_secs(20 * 60),
             timeout_grace: None,
             timeout_grace_except: Vec::new(),
             switches: Vec::new(),

@@ -57,7 +57,7 @@ impl Engine {
                 return false;
             }
             let stored = self.alerts.get(&alert.labels).filter(is_anothers);
-            let Some(stored) = stored.filter(|it| self.is_firing_or_kept(it, now)) else {
+            let Some(stored) = stored.filter(|it| self.is_firing_or_forwarded(it, now)) else {
                 return false;
             };
             let end = stored.alert.ends_at;
@@ -92,7 +92,7 @@ impl Engine {
             if job.run.is_some() {
                 redate(alert, stored, now);
             }
-            if !alert.is_resolved_at(now) || !self.is_firing_or_kept(stored, now) {
+            if !alert.is_resolved_at(now) || !self.is_firing_or_forwarded(stored, now) {
                 return true;
             }
 

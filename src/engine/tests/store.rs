@@ -398,7 +398,7 @@ proptest! {
 #[test]
 fn sweeps_catch_up_after_a_long_pause() {
     let mut engine = Engine::new(StoreLimits {
-        resolved_retention: Duration::from_secs(900),
+        keep_resolved_for: Duration::from_secs(900),
         ..StoreLimits::default()
     });
     engine.handle(at(0), alerts(vec![alert("a", 0, 60)]));
@@ -414,7 +414,7 @@ fn sweeps_catch_up_after_a_long_pause() {
 #[test]
 fn a_shorter_retention_removes_no_firing_alert() {
     let limits = |seconds| StoreLimits {
-        resolved_retention: Duration::from_secs(seconds),
+        keep_resolved_for: Duration::from_secs(seconds),
         ..StoreLimits::default()
     };
     let mut engine = Engine::new(limits(900));

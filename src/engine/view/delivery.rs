@@ -162,20 +162,23 @@ impl Engine {
     /// Like [`Self::firing`], with the events that have timed out in tocsin, but still wait for an
     /// Alertmanager or fire there.
     #[must_use]
-    pub fn firing_or_kept(&self, now: Timestamp) -> Vec<AlertView> {
-        let listed = self.alerts.iter().filter(|stored| self.is_firing_or_kept(stored, now));
+    pub fn firing_or_forwarded(&self, now: Timestamp) -> Vec<AlertView> {
+        let listed = self.alerts.iter().filter(|stored| self.is_firing_or_forwarded(stored, now));
         listed
             .map(|stored| self.delivery.alert_view(stored.id, &stored.state(Audience::Anyone)))
             .collect()
     }
 
-    pub(in crate::engine) fn is_firing_or_kept(
+    pub(in crate::engine) fn is_firing_or_forwarded(
         &self,
         stored: &StoredAlert,
         now: Timestamp,
     ) -> bool {
         self.delivery.grace.is_firing(&(stored, Audience::Anyone), now)
-            || self.alerts.slot_of_id(stored.id).is_some_and(|slot| self.is_kept_firing(slot, now))
+            || self
+                .alerts
+                .slot_of_id(stored.id)
+                .is_some_and(|slot| self.is_still_forwarded(slot, now))
     }
 }
 

@@ -47,7 +47,7 @@ pub struct StatusView {
     /// Likewise, the firings that have ended and are to be delivered late.
     pub pending_late: Vec<(Arc<Alert>, Arc<str>)>,
     /// The events that have timed out in tocsin, but still wait for an Alertmanager or fire there.
-    kept_events: Vec<LiveAlert>,
+    still_forwarded: Vec<LiveAlert>,
     /// The push URLs of the restarted Alertmanagers whose resolves are held back.
     pub holding_resolves: Vec<Arc<str>>,
     pub disagreements: Vec<Disagreement>,
@@ -107,7 +107,7 @@ impl Engine {
         let known = destinations.iter().filter(|state| !state.destination.url.is_empty()).take(64);
         let mut alerts: Vec<LiveAlert> = Vec::with_capacity(self.alerts.len());
         let mut timed_out = Vec::new();
-        let mut kept_events = Vec::new();
+        let mut still_forwarded = Vec::new();
         for (slot, stored) in self.alerts.slots() {
             let has_ended = !grace.is_firing(&(stored, Audience::Anyone), now);
             if has_ended {
@@ -115,7 +115,7 @@ impl Engine {
                     timed_out
                         .push(grace.shown(&stored.state(Audience::Routes), stored.extension()));
                 }
-                if !self.is_kept_firing(slot, now) {
+                if !self.is_still_forwarded(slot, now) {
                     continue;
                 }
             }
@@ -127,7 +127,7 @@ impl Engine {
             }
             if has_ended {
                 // The backup is done with it, so only its forwarding is left to show.
-                kept_events.push(LiveAlert {
+                still_forwarded.push(LiveAlert {
                     has_timed_out: true,
                     is_covered: true,
                     facts: None,
@@ -157,7 +157,7 @@ impl Engine {
             pending_late: (self.ledger.pending_late(&self.alerts, now))
                 .map(|(alert, to)| (Arc::clone(alert), Arc::clone(&to.url)))
                 .collect(),
-            kept_events,
+            still_forwarded,
             holding_resolves: self.ledger.holding_resolves(now),
             disagreements: self.disagreements.recent(now),
             groups,
@@ -193,8 +193,9 @@ impl Engine {
         }
     }
 
-    /// Returns true if a kept event fires at an Alertmanager, or waits for an entry that lacks it.
-    pub(super) fn is_kept_firing(&self, slot: AlertSlot, now: Timestamp) -> bool {
+    /// Returns true if an event that has timed out in tocsin fires at an Alertmanager, or waits for
+    /// an entry that lacks it.
+    pub(super) fn is_still_forwarded(&self, slot: AlertSlot, now: Timestamp) -> bool {
         let all = self.ledger.destinations();
         all.iter().any(|state| match state.timeouts.get(&slot) {
             Some(EventTimeout::Until(timeout)) => *timeout > now,
@@ -208,15 +209,16 @@ impl Engine {
 }
 
 impl StatusView {
-    /// The view that the web UI lists, whose [`Self::alerts`] include the kept events.
+    /// The view that the web UI lists, whose [`Self::alerts`] include the events that are still
+    /// forwarded.
     #[must_use]
-    pub fn with_kept_events(self: &Arc<Self>) -> Arc<Self> {
-        if self.kept_events.is_empty() {
+    pub fn with_still_forwarded(self: &Arc<Self>) -> Arc<Self> {
+        if self.still_forwarded.is_empty() {
             return Arc::clone(self);
         }
 
         let mut view = Self::clone(self);
-        view.alerts.append(&mut view.kept_events);
+        view.alerts.append(&mut view.still_forwarded);
         view.alerts.sort_by_key(|alert| alert.id);
         Arc::new(view)
     }

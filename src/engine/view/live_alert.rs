@@ -22,7 +22,7 @@ pub struct LiveAlert {
     pub is_restored: bool,
     /// Whether the alert is firing only through `--alerts.timeout-grace`.
     pub is_in_grace: bool,
-    /// Whether this is a kept event, which no longer fires in tocsin.
+    /// Whether this is an event that has timed out in tocsin, but is still forwarded.
     pub has_timed_out: bool,
     /// Whether tocsin is a backup and leaves this alert to the Alertmanagers.
     pub is_covered: bool,

@@ -59,7 +59,7 @@ impl Mute {
         Some(match live.mute_reason_in(root, alert, &targets)? {
             MuteReason::Silenced(silence) => {
                 let mut reason = format!("silenced{}", Silence::by(&silence.created_by));
-                let reach = delivery.silences().owners().reach(&silence);
+                let reach = delivery.silences().owners().scope(&silence);
                 reason.extend(reach.note().map(|note| format!(" ({note})")));
                 Self { until: Some(silence.ends_at), ..Self::silence(&reason, &silence.id) }
             }

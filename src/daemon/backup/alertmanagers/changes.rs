@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// How often a waiting user checks on a request that a poll has sent.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The notes that replace those of [`SilenceReach`](crate::engine::SilenceReach), by silence ID.
+/// The notes that replace those of [`SilenceScope`](crate::engine::SilenceScope), by silence ID.
 pub(crate) type ChangeNotes = BTreeMap<SmolStr, String>;
 
 /// The copies of one silence that have just been read, each from one Alertmanager that has it.

@@ -15,7 +15,7 @@
 //! | the alert resolved a minute ago | a firing is superseded or unnoticed |
 //! | a firing alert's `endsAt` passes | expired (too late) or unnoticed |
 //! | either of those, but the firing is open-ended or may be delivered late | none yet |
-//! | a resolve is older than `StoreLimits::end_expiry`, and an event's firing would be over | expired (too late) |
+//! | a resolve is older than `StoreLimits::retry_resolved_for`, and an event's firing would be over | expired (too late) |
 //! | the Alertmanager is removed, and its entry has others | superseded |
 //! | the Alertmanager restarts, and another has accepted the direct firing | superseded |
 //! | the entry is removed, and has no successor | expired (destination gone) |
@@ -458,9 +458,9 @@ impl Ledger {
         grace: RestartGrace,
         now: Timestamp,
     ) {
-        let end_expiry = limits.end_expiry;
-        self.expire_timeouts(alerts, end_expiry, grace, now);
-        self.expire_ends(alerts, end_expiry, now);
+        let retry_resolved_for = limits.retry_resolved_for;
+        self.expire_timeouts(alerts, retry_resolved_for, grace, now);
+        self.expire_ends(alerts, retry_resolved_for, now);
         self.expire_firings(alerts, limits.late_max_age, now);
         self.expire_removed(alerts, now);
         if self.destinations.iter().all(|state| state.balance.pending == 0) {
@@ -476,7 +476,7 @@ impl Ledger {
             match stored.phase {
                 _ if self.may_deliver_late(now, slot, stored) => {}
                 Change::Firing => self.close_firing(now, alerts, slot, too_late),
-                Change::Resolved if resolved_for >= end_expiry && !is_valid_there => {
+                Change::Resolved if resolved_for >= retry_resolved_for && !is_valid_there => {
                     self.close_firing(now, alerts, slot, ChangeOutcome::Superseded);
                     self.close_resolve(slot, too_late);
                 }

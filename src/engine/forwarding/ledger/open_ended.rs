@@ -15,7 +15,7 @@
 //! | `Until` | It accepts a request after that time | Done, for the entry |
 //! | any | Its sender resolves it, or gives it an `endsAt` | Like any other firing |
 //! | any | It is rejected, dropped or evicted | Dropped |
-//! | any | Its last push is older than `StoreLimits::end_expiry`, which is a day by default | Dropped |
+//! | any | Its last push is older than `StoreLimits::retry_resolved_for`, which is a day by default | Dropped |
 //!
 //! Whenever an open-ended event is `Unsent` for every Alertmanager of the entry, it is *renewed*: its firing
 //! is pending again. So after an outage, it looks new and pages.

@@ -24,7 +24,7 @@ pub(crate) mod v9;
 use crate::engine::engine::Engine;
 
 /// The last version that did not record whether an Alertmanager ran for an event's whole timeout.
-const WITHOUT_KEPT_EVENTS: u8 = 8;
+const WITHOUT_EVENT_TIMEOUTS: u8 = 8;
 
 /// Follows each snapshot and record of an older `version`, so that an upgrade pages for nothing that
 /// is long over.
@@ -32,7 +32,7 @@ pub(super) fn correct(engine: &mut Engine, version: u8) {
     if version <= v3::VERSION {
         v3::forget_firings(engine);
     }
-    if version <= WITHOUT_KEPT_EVENTS {
+    if version <= WITHOUT_EVENT_TIMEOUTS {
         engine.ledger.forget_events(|_slot| true);
     }
     if version <= v9::VERSION {

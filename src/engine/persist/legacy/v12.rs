@@ -1,5 +1,5 @@
-//! Journal version 12 has one state for a kept event and its firing, and follows no resolve. Only a
-//! backup or local routes had their timeouts confirmed.
+//! Journal version 12 has one state for an event's timeout and its firing, and follows no resolve.
+//! Only a backup or local routes had their timeouts confirmed.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::model::{AlertId, Change, Destination, Timestamp};
 pub(in crate::engine) const VERSION: u8 = 12;
 
 #[derive(Clone, Copy, Deserialize)]
-pub(in crate::engine) enum Exposure {
+pub(in crate::engine) enum FlushState {
     Unsent,
     /// Since when, until when, and whether it was on time.
     Shown(serde::de::IgnoredAny, Timestamp, bool),
@@ -24,7 +24,7 @@ pub(in crate::engine) enum Exposure {
 #[derive(Deserialize)]
 pub(in crate::engine) enum LateStep {
     Switch(bool),
-    Expose(Destination, Vec<(AlertId, Exposure)>),
+    Expose(Destination, Vec<(AlertId, FlushState)>),
     GiveUp(Destination, Vec<AlertId>),
     Finish(Destination, Vec<AlertId>),
 }
@@ -32,16 +32,16 @@ pub(in crate::engine) enum LateStep {
 #[derive(Deserialize)]
 pub(in crate::engine) struct StoredDestination {
     late_at: Timestamp,
-    /// Each with whether it is kept, and with its start if it may be late.
-    unseen: BTreeMap<AlertId, (Exposure, bool, Option<Timestamp>)>,
+    /// Each with whether its timeout is tracked, and with its start if it may be late.
+    unseen: BTreeMap<AlertId, (FlushState, bool, Option<Timestamp>)>,
 }
 
-impl From<Exposure> for state::FlushState {
-    fn from(old: Exposure) -> Self {
+impl From<FlushState> for state::FlushState {
+    fn from(old: FlushState) -> Self {
         match old {
-            Exposure::Unsent => Self::Unsent,
-            Exposure::Shown(_, until, true) => Self::OnTime { until },
-            Exposure::Shown(_, until, false) => Self::Delayed { until },
+            FlushState::Unsent => Self::Unsent,
+            FlushState::Shown(_, until, true) => Self::OnTime { until },
+            FlushState::Shown(_, until, false) => Self::Delayed { until },
         }
     }
 }
@@ -62,19 +62,17 @@ impl From<LateStep> for state::LateStep {
 impl From<StoredDestination> for ledger_snapshot::StoredDestination {
     fn from(old: StoredDestination) -> Self {
         let mut new = Self { late_at: old.late_at, ..Self::default() };
-        for (id, (exposure, is_kept, fired_at)) in old.unseen {
-            match exposure {
-                Exposure::Unsent if is_kept => new.timeouts.insert(id, EventTimeout::Unsent),
-                Exposure::Shown(_, timeout, _) if is_kept => {
+        for (id, (flush_state, has_timeout, fired_at)) in old.unseen {
+            match flush_state {
+                FlushState::Unsent if has_timeout => new.timeouts.insert(id, EventTimeout::Unsent),
+                FlushState::Shown(_, timeout, _) if has_timeout => {
                     new.timeouts.insert(id, EventTimeout::Until(timeout))
                 }
                 _ => None,
             };
-            new.unflushed.extend(
-                fired_at.map(|fired_at| {
-                    (id, state::Unflushed { fired_at, flush_state: exposure.into() })
-                }),
-            );
+            new.unflushed.extend(fired_at.map(|fired_at| {
+                (id, state::Unflushed { fired_at, flush_state: flush_state.into() })
+            }));
         }
         new
     }
