@@ -5,12 +5,14 @@
 //! version accepts it. The reader accepts all encodings and any key order, and skips unknown keys:
 //! Alertmanager 0.28 and later write signed integers, and relays turn empty slices into nil.
 
+use rmp::{Marker, encode};
+
 use super::WireError;
 
 /// No valid message is nested deeper.
 const MAX_DEPTH: usize = 16;
 
-/// Appends values to a buffer.
+/// Appends values to a buffer. Writing to a `Vec` cannot fail.
 #[derive(Debug)]
 pub struct Writer<'a>(&'a mut Vec<u8>);
 
@@ -19,10 +21,9 @@ impl<'a> Writer<'a> {
         Self(buffer)
     }
 
-    /// Writes a map header. `pairs` must be at most 15.
+    /// Writes a map header.
     pub fn map(&mut self, pairs: u8) {
-        debug_assert!(pairs < 16);
-        self.0.push(0x80 | (pairs & 0x0f));
+        drop(encode::write_map_len(self.0, pairs.into()));
     }
 
     /// Writes a map key. Its value must follow.
@@ -33,16 +34,10 @@ impl<'a> Writer<'a> {
 
     /// Writes a string or byte slice.
     pub fn raw(&mut self, bytes: &[u8]) {
-        match bytes.len() {
-            len @ 0..=31 => self.0.push(0xa0 | len as u8),
-            len @ 32..=0xffff => {
-                self.0.push(0xda);
-                self.0.extend_from_slice(&(len as u16).to_be_bytes());
-            }
-            len => {
-                self.0.push(0xdb);
-                self.0.extend_from_slice(&u32::try_from(len).unwrap_or(u32::MAX).to_be_bytes());
-            }
+        match u32::try_from(bytes.len()).unwrap_or(u32::MAX) {
+            // `rmp` would write a `str8`, which the old spec lacks.
+            len @ 32..=0xff => self.0.extend([Marker::Str16.to_u8(), 0, len as u8]),
+            len => drop(encode::write_str_len(self.0, len)),
         }
         self.0.extend_from_slice(bytes);
     }
@@ -51,32 +46,40 @@ impl<'a> Writer<'a> {
     pub fn optional(&mut self, bytes: Option<&[u8]>) {
         match bytes {
             Some(bytes) => self.raw(bytes),
-            None => self.0.push(0xc0),
+            None => drop(encode::write_nil(self.0)),
         }
     }
 
     pub fn bool(&mut self, value: bool) {
-        self.0.push(if value { 0xc3 } else { 0xc2 });
+        drop(encode::write_bool(self.0, value));
     }
 
     /// Writes an unsigned integer in its shortest encoding.
     pub fn uint(&mut self, value: u32) {
-        match value {
-            0..=0x7f => self.0.push(value as u8),
-            0x80..=0xff => self.0.extend_from_slice(&[0xcc, value as u8]),
-            0x100..=0xffff => {
-                self.0.push(0xcd);
-                self.0.extend_from_slice(&(value as u16).to_be_bytes());
-            }
-            _ => {
-                self.0.push(0xce);
-                self.0.extend_from_slice(&value.to_be_bytes());
-            }
-        }
+        drop(encode::write_uint(self.0, value.into()));
     }
 }
 
-/// Reads values from a buffer.
+/// The start of a value, whichever of its encodings is used.
+enum Header {
+    Nil,
+    Bool(bool),
+    Unsigned(u64),
+    Negative,
+    /// A str or a bin with this many bytes.
+    Raw(usize),
+    /// With this many values.
+    Array(usize),
+    /// With this many pairs.
+    Map(usize),
+    /// A float with this many bytes.
+    Float(usize),
+    /// An extension, or the reserved marker.
+    Unsupported,
+}
+
+/// Reads values from a buffer. `rmp`'s decoders cannot say how many bytes a truncated value needs,
+/// which a stream must know.
 #[derive(Debug, Clone)]
 pub struct Reader<'a> {
     bytes: &'a [u8],
@@ -105,12 +108,47 @@ impl<'a> Reader<'a> {
         Ok(bytes)
     }
 
-    fn byte(&mut self) -> Result<u8, WireError> {
-        Ok(self.take(1)?[0])
-    }
-
     fn number(&mut self, width: usize) -> Result<u64, WireError> {
         Ok(self.take(width)?.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)))
+    }
+
+    fn signed(&mut self, width: usize) -> Result<Header, WireError> {
+        let value = self.number(width)?;
+        Ok(if value >> (8 * width - 1) == 0 { Header::Unsigned(value) } else { Header::Negative })
+    }
+
+    /// Returns the marker byte too, for errors.
+    fn header(&mut self) -> Result<(Header, u8), WireError> {
+        let byte = self.take(1)?[0];
+        let header = match Marker::from_u8(byte) {
+            Marker::Null => Header::Nil,
+            Marker::False => Header::Bool(false),
+            Marker::True => Header::Bool(true),
+            Marker::FixPos(value) => Header::Unsigned(value.into()),
+            Marker::U8 => Header::Unsigned(self.number(1)?),
+            Marker::U16 => Header::Unsigned(self.number(2)?),
+            Marker::U32 => Header::Unsigned(self.number(4)?),
+            Marker::U64 => Header::Unsigned(self.number(8)?),
+            Marker::FixNeg(_) => Header::Negative,
+            Marker::I8 => self.signed(1)?,
+            Marker::I16 => self.signed(2)?,
+            Marker::I32 => self.signed(4)?,
+            Marker::I64 => self.signed(8)?,
+            Marker::FixStr(len) => Header::Raw(len.into()),
+            Marker::Str8 | Marker::Bin8 => Header::Raw(self.number(1)? as usize),
+            Marker::Str16 | Marker::Bin16 => Header::Raw(self.number(2)? as usize),
+            Marker::Str32 | Marker::Bin32 => Header::Raw(self.number(4)? as usize),
+            Marker::FixArray(len) => Header::Array(len.into()),
+            Marker::Array16 => Header::Array(self.number(2)? as usize),
+            Marker::Array32 => Header::Array(self.number(4)? as usize),
+            Marker::FixMap(pairs) => Header::Map(pairs.into()),
+            Marker::Map16 => Header::Map(self.number(2)? as usize),
+            Marker::Map32 => Header::Map(self.number(4)? as usize),
+            Marker::F32 => Header::Float(4),
+            Marker::F64 => Header::Float(8),
+            _ => Header::Unsupported,
+        };
+        Ok((header, byte))
     }
 
     /// Reads a map, calling `field` with each key and the reader at its value. If `field` returns
@@ -119,12 +157,10 @@ impl<'a> Reader<'a> {
         &mut self,
         mut field: impl FnMut(&[u8], &mut Self) -> Result<bool, WireError>,
     ) -> Result<(), WireError> {
-        let pairs = match self.byte()? {
-            0xc0 => 0,
-            byte @ 0x80..=0x8f => usize::from(byte & 0x0f),
-            0xde => self.number(2)? as usize,
-            0xdf => self.number(4)? as usize,
-            byte => return Err(WireError::Marker { byte, expected: "a map" }),
+        let pairs = match self.header()? {
+            (Header::Nil, _) => 0,
+            (Header::Map(pairs), _) => pairs,
+            (_, byte) => return Err(WireError::Marker { byte, expected: "a map" }),
         };
         for _ in 0..pairs {
             let key = self.raw()?.unwrap_or_default();
@@ -137,15 +173,11 @@ impl<'a> Reader<'a> {
 
     /// Reads a str or bin value. Nil is `None`.
     fn raw(&mut self) -> Result<Option<&'a [u8]>, WireError> {
-        let len = match self.byte()? {
-            0xc0 => return Ok(None),
-            byte @ 0xa0..=0xbf => usize::from(byte & 0x1f),
-            0xc4 | 0xd9 => self.number(1)? as usize,
-            0xc5 | 0xda => self.number(2)? as usize,
-            0xc6 | 0xdb => self.number(4)? as usize,
-            byte => return Err(WireError::Marker { byte, expected: "a string" }),
-        };
-        self.take(len).map(Some)
+        match self.header()? {
+            (Header::Nil, _) => Ok(None),
+            (Header::Raw(len), _) => self.take(len).map(Some),
+            (_, byte) => Err(WireError::Marker { byte, expected: "a string" }),
+        }
     }
 
     /// Reads a string. Nil is the empty string.
@@ -165,60 +197,34 @@ impl<'a> Reader<'a> {
     ) -> Result<Option<Vec<u8>>, WireError> {
         let check = |len: usize| WireError::check_size(what, len, limit).map(|()| len);
 
-        let count = match self.bytes.get(self.position) {
-            Some(byte @ 0x90..=0x9f) => Some((1, usize::from(byte & 0x0f))),
-            Some(0xdc) => Some((3, Reader::new(self.bytes, self.position + 1).number(2)? as usize)),
-            Some(0xdd) => Some((5, Reader::new(self.bytes, self.position + 1).number(4)? as usize)),
-            _ => None,
-        };
-        if let Some((header, count)) = count {
-            self.take(header)?;
-            let mut bytes = Vec::with_capacity(check(count)?.min(1024));
-            for _ in 0..count {
-                bytes.push(self.uint(what, u8::MAX.into())? as u8);
+        // The limit comes first, so that the caller does not wait for data that will be rejected.
+        match self.header()? {
+            (Header::Nil, _) => Ok(None),
+            (Header::Raw(len), _) => Ok(Some(self.take(check(len)?)?.to_vec())),
+            (Header::Array(count), _) => {
+                let bytes = (0..check(count)?).map(|_| self.uint(what, u8::MAX.into()));
+                bytes.map(|byte| byte.map(|byte| byte as u8)).collect::<Result<_, _>>().map(Some)
             }
-            return Ok(Some(bytes));
-        }
-
-        // Check the limit on truncated values too, so that the caller does not wait for data that
-        // will be rejected.
-        let start = self.position;
-        match self.raw() {
-            Ok(bytes) => bytes.map(|bytes| check(bytes.len()).map(|_| bytes.to_vec())).transpose(),
-            Err(WireError::Truncated { needed }) => {
-                // The header of a str or bin is at most 5 bytes long.
-                check(needed.saturating_sub(start + 5))?;
-                Err(WireError::Truncated { needed })
-            }
-            Err(err) => Err(err),
+            (_, byte) => Err(WireError::Marker { byte, expected: "a string" }),
         }
     }
 
     /// Reads a boolean. Nil is false.
     pub fn bool(&mut self) -> Result<bool, WireError> {
-        match self.byte()? {
-            0xc0 | 0xc2 => Ok(false),
-            0xc3 => Ok(true),
-            byte => Err(WireError::Marker { byte, expected: "a boolean" }),
+        match self.header()? {
+            (Header::Nil, _) => Ok(false),
+            (Header::Bool(value), _) => Ok(value),
+            (_, byte) => Err(WireError::Marker { byte, expected: "a boolean" }),
         }
     }
 
     /// Reads a non-negative integer of at most `limit`, in any encoding. Nil is zero.
     pub fn uint(&mut self, what: &'static str, limit: u64) -> Result<u64, WireError> {
-        let value = match self.byte()? {
-            0xc0 => 0,
-            byte @ 0..=0x7f => u64::from(byte),
-            byte @ 0xcc..=0xcf => self.number(1 << (byte - 0xcc))?,
-            byte @ 0xd0..=0xd3 => {
-                let width = 1 << (byte - 0xd0);
-                let value = self.number(width)?;
-                if value >> (8 * width - 1) != 0 {
-                    return Err(WireError::Negative(what));
-                }
-                value
-            }
-            0xe0.. => return Err(WireError::Negative(what)),
-            byte => return Err(WireError::Marker { byte, expected: "a number" }),
+        let value = match self.header()? {
+            (Header::Nil, _) => 0,
+            (Header::Unsigned(value), _) => value,
+            (Header::Negative, _) => return Err(WireError::Negative(what)),
+            (_, byte) => return Err(WireError::Marker { byte, expected: "a number" }),
         };
         if value > limit {
             return Err(WireError::Limit { what, found: value, limit });
@@ -228,38 +234,13 @@ impl<'a> Reader<'a> {
 
     fn skip(&mut self, depth: usize) -> Result<(), WireError> {
         let depth = depth.checked_sub(1).ok_or(WireError::Depth)?;
-        let values = match self.byte()? {
-            0..=0x7f | 0xc0 | 0xc2 | 0xc3 | 0xe0.. => 0,
-            byte @ 0x80..=0x8f => 2 * usize::from(byte & 0x0f),
-            byte @ 0x90..=0x9f => usize::from(byte & 0x0f),
-            byte @ 0xa0..=0xbf => self.skip_bytes(usize::from(byte & 0x1f))?,
-            byte @ (0xc4..=0xc6) => {
-                let len = self.number(1 << (byte - 0xc4))? as usize;
-                self.skip_bytes(len)?
-            }
-            byte @ (0xd9..=0xdb) => {
-                let len = self.number(1 << (byte - 0xd9))? as usize;
-                self.skip_bytes(len)?
-            }
-            0xcc | 0xd0 => self.skip_bytes(1)?,
-            0xcd | 0xd1 => self.skip_bytes(2)?,
-            0xca | 0xce | 0xd2 => self.skip_bytes(4)?,
-            0xcb | 0xcf | 0xd3 => self.skip_bytes(8)?,
-            0xdc => self.number(2)? as usize,
-            0xdd => self.number(4)? as usize,
-            0xde => 2 * self.number(2)? as usize,
-            0xdf => 2 * self.number(4)? as usize,
-            byte => return Err(WireError::Marker { byte, expected: "a value" }),
-        };
-
-        for _ in 0..values {
-            self.skip(depth)?;
+        match self.header()? {
+            (Header::Nil | Header::Bool(_) | Header::Unsigned(_) | Header::Negative, _) => Ok(()),
+            (Header::Raw(len) | Header::Float(len), _) => self.take(len).map(drop),
+            (Header::Array(values), _) => (0..values).try_for_each(|_| self.skip(depth)),
+            (Header::Map(pairs), _) => (0..2 * pairs).try_for_each(|_| self.skip(depth)),
+            (Header::Unsupported, byte) => Err(WireError::Marker { byte, expected: "a value" }),
         }
-        Ok(())
-    }
-
-    fn skip_bytes(&mut self, len: usize) -> Result<usize, WireError> {
-        self.take(len).map(|_| 0)
     }
 }
 
@@ -277,6 +258,8 @@ mod tests {
     fn writes_what_go_writes() {
         assert_eq!(written(|w| w.raw(b"Node")), b"\xa4Node");
         assert_eq!(written(|w| w.raw(&[7; 32]))[..3], [0xda, 0, 32]);
+        assert_eq!(written(|w| w.raw(&[7; 255]))[..3], [0xda, 0, 255]);
+        assert_eq!(written(|w| w.raw(&[7; 256]))[..3], [0xda, 1, 0]);
         assert_eq!(written(|w| w.raw(&[7; 65_536]))[..5], [0xdb, 0, 1, 0, 0]);
         assert_eq!(written(|w| w.optional(None)), [0xc0]);
         assert_eq!(written(|w| w.uint(127)), [0x7f]);
