@@ -2,11 +2,13 @@
 //!
 //! After a crash, tocsin replays those records to rebuild its state. So each input first fires the
 //! timers that are due, as its replay will, and returns a record only if it has changed something
-//! durable.
+//! durable. What tocsin reads again after a startup, such as an Alertmanager's status, is not.
+//! [`Input`] describes each kind of input.
 //!
 //! The *ledger* records what each Alertmanager has accepted, and what is pending for it. *Local
 //! delivery* is the built-in Alertmanager, and its *plan* is the compiled configuration. The
-//! methods `backup_on_*` tell the code that pages the backup what has happened.
+//! methods `backup_on_*` tell the code that pages the backup what has happened. *Late delivery*
+//! sends a firing that has ended during an outage, and writes its own records.
 
 use std::sync::Arc;
 
@@ -54,6 +56,7 @@ impl Engine {
         let mut handled = self.apply(now, input);
         self.backup_on_applied(now);
 
+        // The web UI reloads its views when the revision changes, which a mere resend must not cause.
         let has_change = handled.accepted.iter().any(|accepted| accepted.change.is_some());
         self.revision += u64::from(has_change || (handled.record.is_some() && !may_be_resends));
 
@@ -114,6 +117,7 @@ impl Engine {
                 self.set_destinations(now, &active).then(|| record::destinations(now, &active))
             }
             Input::Outcomes { destination, mut outcomes, notifies } => {
+                // Late delivery removes or rewrites its own outcomes before the ledger counts them.
                 self.ledger.follow_earlier_resolves(now, &destination, &mut outcomes, &self.alerts);
                 let mut steps = self.ledger.follow_ends(now, &destination, &outcomes, &self.alerts);
                 steps.extend(self.ledger.follow_firings(
@@ -230,6 +234,7 @@ impl Engine {
                     reports.note(now, || Report::Downtime(stopped_at));
                 }
 
+                // An older release did not track when its pending one-off alerts time out.
                 self.ledger.adopt_events(&self.alerts, stopped_at);
                 self.end_downtime(now, stopped_at);
                 self.backup_on_startup();
@@ -251,6 +256,7 @@ impl Engine {
                 self.polled_at = now;
             }
             DeliveryInput::DirectPath(ref path) => {
+                // The poll shows whether Prometheus also sends to the Alertmanagers itself.
                 self.ledger.only_paths.on_poll(now, path);
                 self.backup_on_read(now, input);
             }

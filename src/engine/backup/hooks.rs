@@ -5,10 +5,17 @@
 //! reproduces the backup's state.
 //!
 //! The *backup* is the receiver that tocsin pages when Alertmanager does not. The *ledger* records
-//! what each Alertmanager has accepted, and what is pending for it. A firing's *facts* are what is
-//! recorded of its routes and deliveries. Its *outcome*, such as Paged or Missed, is judged from
-//! them. An *awaited event* is a one-off alert, such as a cron job's, that keeps firing until its
-//! page has arrived.
+//! what each Alertmanager has accepted, and what is pending for it. *Local delivery* is the built-in
+//! Alertmanager, which sends the backup's pages, and its *plan* is the compiled configuration.
+//!
+//! A firing's *facts* are what is recorded of its routes and deliveries. Its *outcome*, such as Paged
+//! or Missed, is judged from them. A firing *ends* with its alert, but Alertmanager may still deliver
+//! it. So it is *closed* only later, when its outcome is final. The alert `PagesMissed` then tells the
+//! backup of a missed one.
+//!
+//! A *source* is an alert that can inhibit others, under the rules that tocsin has copied from
+//! Alertmanager. An *awaited event* is a one-off alert, such as a cron job's, that keeps firing until
+//! its page has arrived.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +44,7 @@ impl Engine {
         if change == Change::Resolved {
             let (id, resolve) = (stored.id, Arc::clone(&stored.alert));
             self.end_firing(now, id, stored.resolved_at(), now);
+            // `PagesMissed` quotes the failure's summary, and not that of the job's next success.
             if let Some(firing) = &put.previous {
                 self.keep_summary(id, firing, &resolve);
             }
@@ -61,7 +69,8 @@ impl Engine {
         }
     }
 
-    /// That push was the `resolve` of a firing that tocsin has missed. Its late page may be lost too.
+    /// That push was the `resolve` of a firing that tocsin never saw, as during its downtime. tocsin
+    /// forwards that firing late, which can fail too, so it needs an outcome.
     pub(in crate::engine) fn backup_on_missed_firing(
         &mut self,
         now: Timestamp,
@@ -262,7 +271,7 @@ impl Engine {
         self.review_all_outcomes();
     }
 
-    /// The clock was set back. `LocalDelivery` moves the timers of `need` with its own.
+    /// The clock was set back. Local delivery moves the timers of the backup's pages with its own.
     pub(in crate::engine) fn backup_on_clock_set_back(&mut self, by: Duration) {
         self.backup.set_clock_back(by);
         self.drop_sources();

@@ -6,8 +6,12 @@
 //! `explain_to_backup` and `explain_backup_reports` in `need::reason`.
 //!
 //! The *backup* is the receiver that tocsin pages when Alertmanager does not. A *round* is one read
-//! of the Alertmanagers' notification logs and counters. An *outcome* says whether a firing was
-//! paged or missed.
+//! of the Alertmanagers' notification logs and counters. A *pager* is an integration of Alertmanager
+//! that wakes a person. An alert is *overdue* if its pager has not got it in time, and an *outcome*
+//! says whether a firing was paged or missed.
+//!
+//! `delivery.plan` is the compiled configuration of tocsin's own routes. `delivery.needs` has the
+//! timers after which an alert needs the backup, and is `None` without a backup.
 
 use super::need::overdue::OverdueChanges;
 use super::pagers::paging::Paging;
@@ -34,7 +38,12 @@ impl Engine {
 
 /// For the task that polls the rule engine.
 impl Engine {
-    /// Its alerts with an unconfirmed timeout, which it has long left out of its pushes.
+    /// Its alerts that have passed their `endsAt` without a resolve, and that it has long left out of
+    /// its pushes.
+    ///
+    /// Such a timeout may only mean that the rule engine is down, so the backup's incident stays open
+    /// until the poll *confirms* it. An [`Audience`] selects an alert's end: as its sender gave it, or
+    /// as tocsin's own routes see it, which can be later.
     pub(crate) fn left_out_by_polled(&self, now: Timestamp) -> impl Iterator<Item = &StoredAlert> {
         let timeouts = &self.delivery.timeouts;
         self.alerts.iter().filter(move |stored| {
@@ -47,10 +56,10 @@ impl Engine {
     }
 }
 
-/// For the check.
+/// For `tocsin check`.
 impl Engine {
-    /// Whether an Alertmanager or one of tocsin's own receivers has each firing `RuleEngineSilent`.
-    /// `None` if none is firing.
+    /// Whether an Alertmanager or one of tocsin's own receivers has each firing `RuleEngineSilent`,
+    /// which tocsin raises for a dead rule engine. `None` if none is firing.
     #[must_use]
     pub fn has_reported_deaths(&self, now: Timestamp) -> Option<bool> {
         let deaths = self.alerts.slots().filter(|(_, stored)| {
@@ -117,12 +126,13 @@ impl Engine {
         self.delivery.needs.as_ref()?.next_timeout()
     }
 
-    /// When a live poll must next review the awaited events or the missed pages.
+    /// When a live poll must next review the missed pages, or the one-off alerts that await their page.
     pub(in crate::engine) fn next_backup_review(&self) -> Option<Timestamp> {
         [self.next_event_review(), self.next_missed_review()].into_iter().flatten().min()
     }
 
-    /// Returns true if the journal must show that tocsin was running at `now`.
+    /// Returns true if the journal must show that tocsin was running at `now`. The timer of a page stops
+    /// while tocsin is down, so it would otherwise never end in a crash loop.
     pub(in crate::engine) fn is_backup_counting(&self, now: Timestamp) -> bool {
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.backup.as_ref());
         policy

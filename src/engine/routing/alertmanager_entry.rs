@@ -27,6 +27,7 @@ pub struct EntryDefinition {
     alert_relabel_configs: Vec<RuleDefinition>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_unproven: bool,
+    /// tocsin does not lend these to an anonymous client, whose silences therefore stay local.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     has_credentials: bool,
 }
@@ -74,7 +75,9 @@ impl EntryDefinition {
         }
     }
 
-    /// Marks rules that only turn the backup off until forwarding has worked. They drop no alert.
+    /// Marks an entry from Prometheus's list that has never accepted an alert, perhaps for lack of
+    /// credentials. Its rules pretend to drop alerts, so that those do not page the backup.
+    /// Forwarding ignores the rules, and sends every alert.
     pub(crate) fn unproven(self) -> Self {
         Self { is_unproven: true, ..self }
     }
@@ -133,13 +136,13 @@ impl From<&AlertmanagerConfig> for EntryDefinition {
 pub(crate) struct AlertmanagerEntry {
     pub(crate) set: [u8; 16],
     pub(crate) key: EntryKey,
-    /// Names it as the owner of a silence: `key`, or `set` if another entry has the same key.
+    /// Identifies it in each silence that was copied from it: `key`, or `set` if another entry has the same key.
     pub(crate) owner: EntryKey,
     /// See [`EntryDefinition::unproven`].
     pub(crate) is_unproven: bool,
     pub(crate) has_credentials: bool,
     rules: Vec<RelabelRule>,
-    /// The rules of every entry.
+    /// The rules of every entry. If all of them would drop one of tocsin's own alerts, all keep it.
     all: Arc<[Vec<RelabelRule>]>,
 }
 
@@ -152,7 +155,8 @@ impl AlertmanagerEntry {
         self.has_rules() && self.relabel(labels).is_none()
     }
 
-    /// Returns true if the alert has a tenant that no entry sends. No one has chosen to drop it.
+    /// Returns true if the alert has a tenant (`X-Scope-OrgID`) that no entry sends. No one has chosen
+    /// to drop it.
     pub(crate) fn is_unlisted_tenants(&self, labels: &LabelSet) -> bool {
         self.all.iter().all(|rules| is_another_tenants(rules, labels))
     }

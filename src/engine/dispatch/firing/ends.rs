@@ -4,6 +4,10 @@
 //! and the notification log does not record a resolve that was muted. Suppose that an alert pages
 //! at 03:00, resolves under a silence at 03:30, and fires again at 04:00. The end at 03:30 shows
 //! that the log entry from 03:00 belongs to another firing, so the alert pages again.
+//!
+//! Each firing gets a `due_since`: only a log entry after that time counts as its page. So with
+//! `Timestamp::ZERO`, every entry counts. A *routed* group comes from the configured routes, and a
+//! *derived* one from an escalation rule.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -81,6 +85,7 @@ impl Firings {
     ) {
         let of_alert = (!is_derived(group_key)).then_some(hash);
         for key in of_alert.into_iter().chain([in_group(group_key, hash)]) {
+            // Pruning reads the whole log, so it runs only once per `MAX_UNLISTED` new ends.
             if !self.ends.contains_key(&key) && self.ends.len() % MAX_UNLISTED == MAX_UNLISTED - 1 {
                 self.retain(Timestamp::MAX, nflog);
             }
@@ -102,6 +107,7 @@ impl Firings {
     ) {
         let Some(member) = group.member(id) else { return };
         let (alert, ended_at) = (&member.alert, self.end_in(&group.key, member.hash));
+        // The firing as far as the alert itself shows it, with its `startsAt`.
         let ongoing = GroupFiring::ongoing(alert);
         let due_since = |at| GroupFiring { began_at: now, due_since: at, ..GroupFiring::default() };
 
@@ -113,7 +119,8 @@ impl Firings {
             }
             None => {
                 // Whatever was firing at a startup arrived within the grace period. So a log entry
-                // from before the end of that period is about an earlier firing.
+                // from before the end of that period is about an earlier firing. While this
+                // run's period lasts, that holds only for the last completed one.
                 let unseen =
                     if grace.ends_at() <= now { grace.ends_at() } else { self.complete_at };
                 due_since(ended_at.map_or(unseen, |end| end.max(ongoing.began_at).max(unseen)))

@@ -1,5 +1,12 @@
 //! What tocsin knows of the Alertmanager process that runs at a destination. None of this is stored, so
 //! tocsin learns it again from the status after its own restart.
+//!
+//! Accepting an alert does not page anyone: the process must also flush the alert's group. So tocsin
+//! counts a change as *unflushed* until the process has had it for a *hold*, which is as long as a flush
+//! can take. A firing that an outage has delayed stays firing for its hold, even if the alert has ended.
+//!
+//! A restarted process has lost its alerts. No sender resends an *event*, such as a cron job's alert,
+//! so tocsin does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,9 +37,9 @@ pub(super) enum Discovery {
 pub(in crate::engine::forwarding) struct Process {
     pub(super) routing: Option<Arc<Routing>>,
     pub(super) discovery: Discovery,
-    /// By this time, its start delay has certainly ended.
+    /// By this time, its `--dispatch.start-delay` has certainly ended, so it flushes.
     pub(in crate::engine::forwarding) dispatches_at: Timestamp,
-    /// When it was last found to have restarted.
+    /// When it was last found to have restarted, and so was sent the firing alerts again.
     pub(in crate::engine::forwarding) refilled_at: Timestamp,
     /// No event without `endsAt` times out there before this time.
     pub(super) next_timeout: Timestamp,
@@ -46,7 +53,7 @@ pub(in crate::engine::forwarding) struct Process {
 }
 
 impl Process {
-    /// When a change that it accepts `now` has had this hold.
+    /// The time by which it has flushed a change that it accepts `now`.
     pub(in crate::engine::forwarding) fn flushed_by(
         &self,
         now: Timestamp,
@@ -55,7 +62,8 @@ impl Process {
         now.max(self.dispatches_at) + hold
     }
 
-    /// A status that returns while the resolves still wait for it has hidden nothing.
+    /// Resolves wait briefly for a missing status, which `is_unidentified` shows. A restart can only
+    /// go unnoticed once that wait is over.
     pub(in crate::engine::forwarding) fn note_status(&mut self, to: &Contact) {
         let is_hidden = to.lacks_status && !to.is_unidentified;
         self.restarts = if is_hidden { Restarts::Undetectable } else { Restarts::Detectable };
