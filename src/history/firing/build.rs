@@ -41,7 +41,10 @@ impl FiringEvidence<'_> {
         let known = recorded.or_else(|| current.chain(self.forwarded).min());
 
         // A resolve that arrives alone, as after a job's success, had no firing to lose.
-        let was_seen_firing = self.end().is_some_and(|end| end > self.times.accepted_at);
+        // A resolve's `endsAt` may be before the firing's arrival.
+        let [fired, resolved] = self.times.received_at;
+        let was_seen_firing =
+            self.end().is_some_and(|end| end > self.times.accepted_at || fired < resolved);
         Forwarding::settle(known, self.is_pending, was_seen_firing && self.missing.is_none())
     }
 

@@ -316,6 +316,10 @@ impl OwnPath<'_> {
             TargetState::Waiting(Box::new(wait))
         };
         let is_rate_limited = is_rate_limited(&status);
+        let delivery = self.evidence.current.and_then(|(live, _)| live.delivery.as_ref());
+        // The group's timer runs on, but no flush gets past the cluster.
+        let is_settling = delivery.is_some_and(|it| !it.has_settled)
+            && matches!(group.wait, DecisionReason::GroupInterval | DecisionReason::PreviousFlush);
 
         Some(match status {
             _ if let Some(mute) = mute => TargetState::Muted(Box::new(mute.clone())),
@@ -332,6 +336,7 @@ impl OwnPath<'_> {
             })),
             NotifyStatus::PeersFirst { next } => wait(DecisionReason::Peers, next),
             NotifyStatus::Queued => wait(DecisionReason::SendQueue, Some(Timestamp::ZERO)),
+            NotifyStatus::Pending { .. } if is_settling => wait(DecisionReason::Settling, None),
             NotifyStatus::Pending { next } => wait(group.wait, next),
             NotifyStatus::Notified { .. }
             | NotifyStatus::NotifiedBefore { .. }

@@ -13,7 +13,9 @@ use crate::history::{
     ForwardRecord, Gap, Logs, Missing, NotificationRecord, Outage, RecordedFiring, Rules,
     StoredFiring, matching_routes, rules_at,
 };
-use crate::model::{ChangeOutcome, LabelSet, Silence, Suppression, Timestamp, hash_labels};
+use crate::model::{
+    ChangeOutcome, Forwarding, LabelSet, Silence, Suppression, Timestamp, hash_labels,
+};
 use crate::views::explain::response::UnmatchedRule;
 
 /// Everything that is known about the firing that a question has selected.
@@ -72,9 +74,10 @@ impl AlertEvidence {
 
         let live = &*self.sources.live;
         let is_pending = live.pending_hashes().contains(&hash_labels(self.labels()));
+        let is_whole = |it: &Forwarding| *it != Forwarding::Dropped || !self.has_failed_elsewhere();
         let evidence = FiringEvidence {
             current: self.current().map(|alert| (live, alert)),
-            forwarded: self.firing.forwarded,
+            forwarded: self.firing.forwarded.filter(is_whole),
             is_pending: is_pending && self.is_latest(),
             silence: self.covering_silence(),
             facts: self.current().and_then(|it| it.facts.as_ref()).or(self.firing.facts.as_ref()),
@@ -204,6 +207,13 @@ impl AlertEvidence {
     pub(crate) fn is_dropped_for(&self, url: &str) -> bool {
         let mut drops = self.forwards(ChangeOutcome::Suppressed(Suppression::Relabel));
         drops.any(|record| record.url == url)
+    }
+
+    /// Returns true if an Alertmanager was failing whose entry does not drop the alert. The history has
+    /// no outcome at such an Alertmanager.
+    fn has_failed_elsewhere(&self) -> bool {
+        let failing = self.sources.forwarding_errors.keys().filter(|_| self.is_latest());
+        self.outages.iter().map(|it| &it.url).chain(failing).any(|url| !self.is_dropped_for(url))
     }
 
     /// A silence that has covered all of the firing, if each Alertmanager has one. The alert's sender

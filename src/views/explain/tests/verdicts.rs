@@ -172,7 +172,7 @@ fn inhibition_explains_its_equal_labels() {
     tocsin.run_until(at(60));
     for at in [None, Some(at(50))] {
         let inhibited = tocsin.ask(&Question { at, ..question("Disk node=n1") });
-        let text = r#"inhibited by Down (equal: host="", node="n1")"#;
+        let text = r#"inhibited by Down (equal: node="n1", host="")"#;
         assert_verdict(&inhibited, "inhibited", 1, text);
         assert_eq!(inhibited["verdict"]["line"], 2);
         let other = tocsin.ask(&Question { at, verbose: true, ..question("Disk node=n3") });

@@ -18,12 +18,18 @@ pub(super) fn paths(evidence: &AlertEvidence, record: &FiringRecord, zone: &Zone
         let sentences = pagers::sentences(evidence, record, zone);
         paths.push(path(PathKind::Pagers, "Pagers", &sentences, &pagers::next(record)));
     }
-    if let Some(local) = &record.local {
+
+    // A question about one of Alertmanager's receivers does not concern tocsin's own routes.
+    let is_upstream = record.logs().is_some_and(|logs| logs.receiver.is_some() && !logs.is_empty());
+    let is_concerned = |part: &&AtReceivers| {
+        !(is_upstream && matches!(part.state(), Some(TargetState::NotRouted(_))))
+    };
+    if let Some(local) = record.local.as_ref().filter(is_concerned) {
         let name = if forwards { "Local routes" } else { "Receivers" };
         paths.push(path(PathKind::Local, name, &own_sentences(evidence, local), &local.next));
     }
 
-    if let Some(backup) = &record.backup {
+    if let Some(backup) = record.backup.as_ref().filter(is_concerned) {
         let mut sentences = own_sentences(evidence, backup);
         let mut pages = evidence.past.notifications.iter().rev();
         let reason = pages.find_map(|record| record.fallback_reason());
