@@ -173,7 +173,7 @@ function entryRow(entry, params, sorted) {
 
 /** @param {Entry} entry */
 function result(entry) {
-  const { outcome, fallback, escalation, times, firstAt } = entry;
+  const { fallback, escalation, times, firstAt } = entry;
   const details = [
     fallback && 'backup',
     entry.fallbackReason,

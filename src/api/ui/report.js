@@ -210,6 +210,7 @@ function periodFields(params) {
 function content(data, isWaiting, params) {
   const { since, until, paging, pageOutcomes } = data;
   const { hours, ...paged } = paging ?? data;
+  /** @type {Report['totals']} */
   const totals = { ...data.totals, ...(paging && { paged: paging.totals.pages }) };
   const unit = paging ? 'Pages' : 'Notifications';
   const more = { ...data.more, ...paged.more };

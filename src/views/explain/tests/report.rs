@@ -126,13 +126,14 @@ fn a_firing_that_is_accepted_long_after_its_end_was_forwarded() {
     let alert = tocsin.fire("Disk").alert;
     blip(&mut tocsin, "Disk", HOUR + 120);
     tocsin.run_until(at(HOUR + 900));
-    assert_eq!(report(&tocsin, HOUR)["notForwarded"][0]["alertname"], "Disk");
+    assert_eq!(report(&tocsin, HOUR)["waiting"][0]["alertname"], "Disk");
 
     let outcomes = vec![(alert, Change::Firing, ChangeOutcome::Delivered)];
     let (engine, &mut now, _) = tocsin.parts();
     engine.note(now, Report::Forwarded { to: destination("am"), outcomes });
     tocsin.run_until(at(2 * HOUR));
-    assert_eq!(report(&tocsin, HOUR)["notForwarded"], json!([]));
+    let report = report(&tocsin, HOUR);
+    assert_eq!(json!([report["waiting"], report["notForwarded"]]), json!([[], []]));
 }
 
 #[test]

@@ -209,7 +209,7 @@ fn a_silenced_firing_in_an_outage_is_not_among_those_that_reached_no_one() {
     tocsin.run_until(at(900));
 
     let report = report(&tocsin);
-    assert_eq!(report["totals"]["notForwarded"]["current"], 2, "{report:#}");
+    assert_eq!(report["totals"]["waiting"]["current"], 2, "{report:#}");
     assert!(report["notes"].to_string().contains("as missed: 1 (Quiet)."), "{report:#}");
     assert_eq!(report["totals"]["unreached"]["current"], 1, "{report:#}");
     assert_eq!(report["unreached"][0]["alertname"], "Loud");
