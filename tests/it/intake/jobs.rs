@@ -78,9 +78,11 @@ async fn expiring_a_jobs_alert_is_no_run_but_adding_its_resolve_is() {
     let alertmanager = Sink::start().await;
     let tocsin = forwarder(&alertmanager, &[("export", "27h")]).start().await;
     report_run(&tocsin, "export", true).await;
-    let failed = listed(&tocsin).await;
+    let mut failed = listed(&tocsin).await;
+    assert_eq!(failed[0]["firing"], true);
 
     assert_eq!(tocsin.printed(&["alert", "expire", "export"]).await, "1 alerts resolved\n");
+    failed[0]["firing"] = false.into();
     assert_eq!(listed(&tocsin).await, failed);
 
     tocsin.printed(&["alert", "add", "export", "--end=-1m"]).await;
