@@ -35,7 +35,7 @@ pub struct HeartbeatFlags {
 
     /// File with the credentials for the heartbeat, in http_config format. The proxy and the CA
     /// default to those in the receivers' global.http_config.
-    #[arg(long = "heartbeat.http.config.file", help_heading = HEADING, value_name = "FILE",
-        value_parser = PathFlag::NonEmpty)]
+    #[arg(id = "heartbeat_http_config", long = "heartbeat.http.config.file",
+        help_heading = HEADING, value_name = "FILE", value_parser = PathFlag::NonEmpty)]
     pub http_config: Option<PathBuf>,
 }
