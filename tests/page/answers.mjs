@@ -218,7 +218,9 @@ const tests = {
 
 export function testAnswers(browser, { address }, report) {
   const run = async setup => {
-    const alertmanager = await startTocsin({ files: { 'alertmanager.yml': routes(address, 'pager') } });
+    const files = { 'alertmanager.yml': routes(address, 'pager') };
+    // Only a cluster has a notification log to read.
+    const alertmanager = await startTocsin({ files, cluster: '127.0.0.1:0', flags: ['--cluster.settle-timeout=0s'] });
     const tocsin = await startIn(setup, alertmanager, address);
     const { page, context } = await newPage(browser, { viewport: SIZES.wide });
     const open = async hash => {
