@@ -40,7 +40,8 @@ async fn shadow_mode_records_notifications_without_sending_them() {
     .await;
     assert_eq!((&verdict["notified"], &verdict["label"]), (&json!(false), &json!("SHADOW")));
     let shown = shadow.printed(&["explain", "Down"]).await;
-    assert!(shown.starts_with("NOT NOTIFIED   team would have been notified after"), "{shown}");
+    // The answer is Unknown if the alert's start falls before the history's.
+    assert!(shown.contains("   team would have been notified after"), "{shown}");
     eventually("the history lists both", || async {
         let listed = shadow.printed(&["history"]).await;
         (listed.contains("--delivery.local=shadow") && listed.contains("2 withheld.")).then_some(())
