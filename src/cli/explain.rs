@@ -117,7 +117,8 @@ fn join(sections: &[Vec<String>]) -> String {
 fn facts(response: &Explanation, verbose: bool) -> Vec<String> {
     let Explanation { alert, verdict, routes, .. } = response;
     let state = if verdict.timed_out { "timed out" } else { &alert.state };
-    let stranded = if alert.stranded { ", needs the backup" } else { "" };
+    let needs_backup = alert.stranded && alert.state == "firing";
+    let stranded = if needs_backup { ", needs the backup" } else { "" };
 
     let mut shown = alert.labels.clone();
     shown.retain(|name, _| !is_internal_label(name));
@@ -289,6 +290,14 @@ mod tests {
         };
         assert_eq!(["waiting", "missed", "no_page_due"].map(codes), [[0, 1, 3], [1; 3], [0, 1, 1]]);
         assert_eq!(Summary::default().exit_code(), 3);
+    }
+
+    #[test]
+    fn a_muted_alert_does_not_need_the_backup() {
+        for (state, is_needed) in [("firing", true), ("silenced", false)] {
+            let response = json!({ "alert": { "state": state, "stranded": true } });
+            assert_eq!(render(&response, false).contains("needs the backup"), is_needed);
+        }
     }
 
     #[test]

@@ -101,9 +101,17 @@ impl Verdict {
         } else if is_withheld && by_logs.is_none_or(|(_, is_known)| !is_known) {
             (Self::Shadow, record.forwarding == Forwarding::Absent && is_own_side_certain(record))
         } else {
-            by_logs.or_else(|| by_facts(record)).unwrap_or_else(|| by_forwarding(record))
+            let row = by_logs.or_else(|| by_facts(record)).unwrap_or_else(|| by_forwarding(record));
+            if row.0.is_notified() { row } else { only_local(record).unwrap_or(row) }
         }
     }
+}
+
+/// For a firing that a local route has notified, and that no pager is known to have.
+fn only_local(record: &FiringRecord) -> Option<Row> {
+    record.local.as_ref().filter(|local| local.reach() != Reach::NoOne)?;
+    let is_missed = record.facts()?.judge().outcome() == PageOutcome::Missed;
+    Some((if is_missed { Verdict::Partial } else { Verdict::PartlyHeld }, true))
 }
 
 fn delivered_by_tocsin(record: &FiringRecord) -> Option<Verdict> {

@@ -8,6 +8,7 @@ use super::instance::{Instance, Reply, assert_verdict, at, destination};
 use crate::engine::{Input, Options};
 use crate::history::Search;
 use crate::model::{Alert, ConfirmationState as State, UpstreamMute};
+use crate::views::explain::table::Verdict;
 
 pub(super) fn backup() -> (Instance, Arc<Alert>) {
     let mut tocsin = Instance::with(None, Some(&["am"]));
@@ -25,6 +26,19 @@ fn an_unreadable_log_explains_a_quiet_backup() {
     forward(&mut tocsin, "Disk");
     let response = explain_with(&tocsin, vec![of("", State::Unknown("clustering is off".into()))]);
     assert_verdict(&response, "unknown", 3, "anyone: clustering is off.");
+}
+
+#[test]
+fn a_local_notification_counts_while_the_page_is_open() {
+    let ((mut tocsin, _), mut standalone) = (backup(), Instance::new("route: {receiver: pager}"));
+    standalone.fire("Disk");
+    standalone.run_until(at(60));
+    tocsin.run_until(at(60));
+
+    let mut record = tocsin.evidence("Disk").record();
+    assert!(!Verdict::of(&record).0.is_notified());
+    record.local = standalone.evidence("Disk").record().local;
+    assert!(Verdict::of(&record).0.is_notified());
 }
 
 #[test]

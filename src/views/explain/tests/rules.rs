@@ -6,6 +6,7 @@ use super::instance::{Instance, at, question};
 use crate::daemon::PolledRules;
 use crate::history::Zone;
 use crate::remote::prometheus::{Rule, RuleHealth, RuleState};
+use crate::views::explain::response::Summary;
 use crate::views::explain::{ExplainError, RuleEvidence, gather, render_absence};
 
 fn polled(rules: Vec<Rule>) -> PolledRules {
@@ -18,13 +19,17 @@ fn polled(rules: Vec<Rule>) -> PolledRules {
 }
 
 fn text(alert: &str, polled: &PolledRules) -> String {
+    verdict(alert, polled).text
+}
+
+fn verdict(alert: &str, polled: &PolledRules) -> Summary {
     let (tocsin, question) = (Instance::with(None, Some(&["am"])), question(alert));
     let Err(ExplainError::Absent(absence)) = gather(&tocsin.sources().into(), &question) else {
         panic!("{alert} has arrived");
     };
     let rule = RuleEvidence::new(polled, &question.matchers, at(300));
     let response = render_absence(&absence, Some(&rule), &Zone::named(None));
-    response.verdict.text
+    response.verdict
 }
 
 fn disk(severity: &str) -> Rule {
@@ -51,6 +56,13 @@ fn each_state_of_the_rule_is_quoted() {
         let text = text("Disk", &polled(rules));
         assert!(text.contains(expected), "{text}");
     }
+}
+
+#[test]
+fn a_pending_rule_is_in_the_first_line() {
+    let rule = Rule { state: RuleState::Pending { since: None }, ..disk("page") };
+    let summary = verdict("Disk", &polled(vec![rule])).summary;
+    assert!(summary.contains("Its rule is pending"), "{summary}");
 }
 
 #[test]

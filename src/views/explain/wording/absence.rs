@@ -24,7 +24,16 @@ pub(crate) fn render_absence(
         _ => (Verdict::Unknown, false),
     };
     let mut sentences = sentences(absence, rule, zone).into_iter();
-    let verdict = verdict_text(verdict, sentences.next().unwrap_or_default(), sentences.collect());
+    // If the rule's state is the cause, it belongs in the first line.
+    let has_cause = matches!(absence, Absence::NotRecorded(_))
+        && rule.is_some_and(|it| {
+            matches!(
+                it.status,
+                RuleStatus::Pending { .. } | RuleStatus::Failing(_) | RuleStatus::Dropped
+            )
+        });
+    let summary = Vec::from_iter(sentences.by_ref().take(1 + usize::from(has_cause))).join(" ");
+    let verdict = verdict_text(verdict, summary, sentences.collect());
 
     let similar = match absence {
         Absence::NotRecorded(missing) => missing.similar.clone(),
