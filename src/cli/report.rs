@@ -19,6 +19,9 @@ use crate::history::Zone;
 use crate::model::{self, Outcome, PageOutcome, format_duration, printable, printable_line};
 use crate::views::report::response::{self, Named, NamedFirings, PagedRow, Pair, Problem};
 
+/// It names the path, because the backup may have paged for the same firing.
+const WAITING: &str = "Waiting to be forwarded";
+
 /// Summarize pages, noisy alerts and failed deliveries for an on-call review.
 ///
 /// Each figure is shown beside that of the previous period of the same length.
@@ -122,7 +125,7 @@ impl Layout<'_> {
             first,
             second,
             self.firings("Not forwarded", &report.not_forwarded, report.more.not_forwarded),
-            self.firings("Waiting", &report.waiting, report.more.waiting),
+            self.firings(WAITING, &report.waiting, report.more.waiting),
             self.forwarded_late(),
             self.outages(),
             self.figures(["Total", "This period"], self.totals(), 0),
@@ -290,7 +293,7 @@ impl Layout<'_> {
             add("Not delivered", totals.undelivered);
         }
         add("Not forwarded", totals.not_forwarded);
-        add("Waiting", totals.waiting);
+        add(WAITING, totals.waiting);
         add("Reached no one", totals.unreached);
         add("Firings", totals.firings);
         add("Flaps", totals.flaps);
@@ -406,6 +409,13 @@ mod tests {
             assert!(line.split('`').step_by(2).all(|it| !it.contains(['<', '[', '@'])), "{line}");
         }
         assert!(!render(report, false).contains("\n#"));
+    }
+
+    #[test]
+    fn a_waiting_firing_is_listed_with_its_path() {
+        let row = json!({ "alertname": "ApiDown", "firings": 1 });
+        let text = render(json!({ "waiting": [row] }), true);
+        assert!(text.contains("| Waiting to be forwarded | Firings | Last |"), "{text}");
     }
 
     #[test]

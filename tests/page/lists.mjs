@@ -109,8 +109,8 @@ export const outageTests = {
     await open('report?filter=alertname=~"Stays|Watchdog"');
     /** @param {string} name */
     const names = name => page.getByRole('region', { name }).getByRole('link').allInnerTexts();
-    await page.getByRole('region', { name: 'Waiting' }).waitFor();
-    assert.deepEqual([await names('Waiting'), await names('Not forwarded')], [['Stays'], ['Watchdog']]);
+    await page.getByRole('region', { name: 'Waiting to be forwarded' }).waitFor();
+    assert.deepEqual([await names('Waiting to be forwarded'), await names('Not forwarded')], [['Stays'], ['Watchdog']]);
     if (setup === 'local routes') assert.ok((await names('Reached no one')).includes('Watchdog'));
   },
 };

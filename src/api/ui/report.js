@@ -84,7 +84,7 @@ const TOTALS = [
   { field: 'late', name: 'Late', hint: 'First pages that were over 1m late', tone: 'late' },
   { field: 'escalations', name: 'Escalations' },
   { field: 'notForwarded', name: 'Not forwarded', hint: 'Firings that no Alertmanager accepted', tone: 'bad' },
-  { field: 'waiting', name: 'Waiting', hint: 'Firings that tocsin is still trying to forward', tone: 'late' },
+  { field: 'waiting', name: 'Waiting to be forwarded', hint: 'Firings that tocsin is still trying to forward', tone: 'late' },
   { field: 'unreached', name: 'Reached no one', hint: 'Firings that no pager and no local receiver got', tone: 'bad' },
   { field: 'firings', name: 'Firings' },
   { field: 'flaps', name: 'Flaps', hint: 'An alert fired again within 30m of resolving' },
@@ -275,7 +275,7 @@ function outcomeTiles(answers) {
 function failures({ shouldHavePaged, problems, outages = [], pagerOutages, notForwarded, waiting, forwardedLate, fallbackPages, totals, more }) {
   const outageCard = html`
     ${firingCard('Not forwarded', 'failed', notForwarded, more.notForwarded)}
-    ${firingCard('Waiting', 'pending', waiting, more.waiting)}
+    ${firingCard('Waiting to be forwarded', 'pending', waiting, more.waiting)}
     ${forwardedLate.length > 0 && card('Forwarded late', rows(forwardedLate.map(lateRow)), totals.firings, more.forwardedLate)}
     ${outages.length > 0 && card('Alertmanager outages', rows(outages.map(outageRow)), totals.pages, more.outages)}
     ${pagerOutages.length > 0 && card('Pager outages', rows(pagerOutages.map(pagerOutageRow)), totals.pages)}

@@ -190,7 +190,8 @@ fn a_firing_that_was_silenced_after_its_page_was_not_muted_instead() {
     tocsin.run_until(at(200));
 
     let notes = report(&tocsin)["notes"].to_string();
-    assert!(notes.contains("are not counted as missed: 1 (Early)."), "{notes}");
+    let left_out = "the table leaves out, and that are not counted as missed: 1 (Early).";
+    assert!(notes.contains(left_out), "{notes}");
     assert_eq!(rows(&tocsin), ["local Local 1"]);
 }
 

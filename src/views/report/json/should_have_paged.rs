@@ -141,8 +141,8 @@ fn note_muted(report: &mut Report, names: Tally<&str>) {
     let names = Vec::from_iter(named).join(", ");
     if total > 0 {
         report.notes.push(format!(
-            "Firings that were silenced, inhibited or muted instead of paged, and are not counted \
-             as missed: {total} ({names}{more})."
+            "Silenced, inhibited or muted firings that the table leaves out, and that are not \
+             counted as missed: {total} ({names}{more})."
         ));
     }
 }
