@@ -172,7 +172,8 @@ async fn a_rule_engine_that_pauses_resolves_nothing_on_either_path() {
     for path in ["/local", "/upstream"] {
         assert_eq!(paged(&tocsin, &pager, path).await, ["+DiskFull"], "{path}");
     }
-    assert_eq!(tocsin.push_over_socket(&json!([alert("DiskFull", -1)])).await, 200);
+    // It must end before the first push does, or it would pass for a delayed resend.
+    assert_eq!(tocsin.push_over_socket(&json!([alert("DiskFull", -300)])).await, 200);
     for path in ["/local", "/upstream"] {
         let is_resolved =
             || async { notified(&pager, path).iter().position(|it| it == "-DiskFull") };
