@@ -76,7 +76,9 @@ fn by_matchers(
         // An alert that began while tocsin was down has arrived only later.
         if let Some(at) = at.filter(|_| recorded.is_empty()) {
             recorded = history.alerts(matchers, None)?;
-            recorded.retain(|(starts_at, _)| *starts_at <= at);
+            // These times are each alert's latest, so one that is later may have an earlier firing.
+            let first = recorded.iter().map(|(starts_at, _)| *starts_at).min();
+            recorded.retain(|(starts_at, _)| *starts_at <= at || Some(*starts_at) == first);
         }
         found.extend(recorded.into_iter().map(|(at, labels)| (labels, (at, Urgency::Resolved))));
         if let Some(at) = at.filter(|_| found.len() > 1) {
