@@ -174,7 +174,7 @@ async fn output_fits_a_terminal_and_a_pipe_gets_whole_lines() {
     let tocsin = TocsinBuilder::new(&config).start().await;
     let labels = json!({ "alertname": "ReplicationLag", "instance": "db-".repeat(50) });
     tocsin.push(&json!([{ "labels": labels }])).await.expect("a response");
-    wait_for_headline(&tocsin, "ReplicationLag", "FAILED").await;
+    wait_for_headline(&tocsin, "ReplicationLag", "NOT NOTIFIED").await;
 
     for command in ["history", "report", "explain ReplicationLag", "check --drill"] {
         let shown = on_terminal(&tocsin, command).await;
