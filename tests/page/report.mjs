@@ -159,6 +159,8 @@ export const reportTests = {
     await page.getByText('Show as a table').click();
     assert.equal(await words(page.getByRole('row', { name: '02:00' })), '02:00 9 2');
     await page.setViewportSize({ width: 768, height: 1024 });
+    // Wherever the resize leaves the page, a control may be half under the header.
+    await page.evaluate(() => window.scrollTo(0, 0));
     await picture('report-tablet');
   },
 };
