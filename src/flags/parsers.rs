@@ -11,8 +11,8 @@ use url::Url;
 
 use crate::config::SecretUrl;
 use crate::model::{
-    AddressError, MatcherMode, Matchers, complete_url, parse_flag_duration as parse_duration,
-    parse_http_url, parse_positive_duration as parse_positive, parse_selector,
+    AddressError, MatcherMode, Matchers, parse_flag_duration as parse_duration, parse_http_url,
+    parse_positive_duration as parse_positive, parse_selector,
 };
 
 /// Wraps the parser of a limit for which Alertmanager reads a negative value as 0.
@@ -85,28 +85,6 @@ impl TypedValueParser for HeartbeatUrl {
         let form = "--heartbeat.url must be an HTTP or HTTPS URL";
         let url = parse_http_url(&value.to_string_lossy()).map_err(|cause| invalid(form, cause))?;
         SecretUrl::new(url.as_str()).map_err(|_invalid| invalid(form, AddressError::Host))
-    }
-}
-
-/// Parses `--web.external-url`. The usual error would repeat a password in the value.
-#[derive(Clone)]
-pub(super) struct ExternalUrl;
-
-impl TypedValueParser for ExternalUrl {
-    type Value = String;
-
-    fn parse_ref(
-        &self,
-        _command: &clap::Command,
-        _flag: Option<&clap::Arg>,
-        value: &std::ffi::OsStr,
-    ) -> Result<String, clap::Error> {
-        // That is Alertmanager's default.
-        if value.is_empty() {
-            return Ok(String::new());
-        }
-        let form = "--web.external-url must be like https://tocsin.example.org";
-        complete_url(&value.to_string_lossy()).map_err(|cause| invalid(form, cause))
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::parsers::{ExternalUrl, negative_is_zero, parse_mode};
+use super::parsers::{negative_is_zero, parse_mode};
 use crate::model::{PathFlag, Regex, parse_flag_duration as parse_duration, parse_size};
 use crate::net::{ListenAddress, UserSource};
 
@@ -46,8 +46,7 @@ pub struct WebFlags {
 
     /// URL at which users reach tocsin, for links in notifications. Default: the host name and the
     /// listening port.
-    #[arg(long = "web.external-url", help_heading = HEADING, value_name = "URL",
-        value_parser = ExternalUrl)]
+    #[arg(long = "web.external-url", help_heading = HEADING, value_name = "URL")]
     pub external_url: Option<String>,
 
     /// Regex for the other origins that may call the API from a browser, such as

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::flags::{Options, SIDECAR_ADDRESS};
+use crate::model::complete_url;
 use crate::net::{ConnectionLimit, ListenAddress, Listener, SocketOptions, systemd_listeners};
 
 /// Binds the sockets without accepting connections yet.
@@ -81,7 +82,14 @@ pub(super) fn own_names(external_url: &str) -> Vec<String> {
 /// The base of links in notifications, without a trailing slash: `--web.external-url`, or else the
 /// host name and the listening port.
 pub(super) fn external_url(options: &Options, listeners: &[Listener]) -> String {
-    if let Some(url) = &options.web.external_url {
+    if let Some(external) = &options.web.external_url {
+        let url = complete_url(external).unwrap_or_else(|err| {
+            tracing::warn!(
+                %err,
+                "--web.external-url is invalid, so the links in notifications do not work"
+            );
+            external.clone()
+        });
         return url.trim_end_matches('/').to_owned();
     }
     let host = host_name();
@@ -97,7 +105,9 @@ pub(super) fn route_prefix(options: &Options) -> String {
     let prefix = match (&options.web.route_prefix, &options.web.external_url) {
         (Some(prefix), _) => prefix.clone(),
         (None, Some(external)) => {
-            parse_ignoring_host(external).map(|url| url.path().to_owned()).unwrap_or_default()
+            // An invalid URL has no prefix, and `external_url` warns about it.
+            let url = complete_url(external).ok().and_then(|url| parse_ignoring_host(&url));
+            url.map(|url| url.path().to_owned()).unwrap_or_default()
         }
         (None, None) => String::new(),
     };

@@ -57,6 +57,7 @@ async fn the_external_url_may_have_any_host() {
         let push = tocsin.request(Method::POST, "/am/api/v2/alerts");
         push.json(&json!([{ "labels": { "alertname": "Up" } }])).send().await.expect("a response");
         assert_eq!(notification(&sink, "Up", "firing").await["externalURL"], url);
+        assert!(!tocsin.log().contains("external-url is invalid"), "{}", tocsin.log());
     }
 }
 

@@ -114,19 +114,18 @@ async fn every_flag_reaches_the_server_in_each_valid_form() {
 async fn every_flag_names_the_same_cause_for_an_invalid_form() {
     in_own_network(module_path!(), "every_flag_names_the_same_cause_for_an_invalid_form", async {
         shell("mount -t tmpfs none /var/spool").await;
-        let prometheus = prometheus().await;
-        let others = [
-            "--prometheus.url=URL",
-            "--heartbeat.url=URL",
-            "--web.external-url=URL",
-            "check-config --web.external-url=URL",
-            "notify test --web.external-url=URL",
-        ];
+        let (prometheus, receiver) = (prometheus().await, Sink::start().await);
+        let others =
+            ["--prometheus.url=URL", "--heartbeat.url=URL", "notify test --web.external-url=URL"];
         for (form, cause) in INVALID {
             for words in COMMANDS.map(|(words, _)| words).into_iter().chain(others) {
                 let printed = run(words, form, &prometheus).await;
                 assert!(printed.contains(cause), "{words}, {form:?}: {printed}");
             }
+
+            // Broken links are no reason to stop paging.
+            let builder = notifying(&receiver).flag(format!("--web.external-url={form}"));
+            builder.start().await.wait_for_log(&["WARN", "--web.external-url", cause]).await;
         }
     })
     .await;
