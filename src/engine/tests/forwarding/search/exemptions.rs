@@ -10,7 +10,7 @@ use super::script::{Kind, RESOLVE_TIMEOUT, Role, Source, VALIDITY};
 use super::senders::REPEAT_INTERVAL;
 use super::setup::Recipe;
 use crate::engine::tests::world::{
-    Condition, DEADLINE, Disturbance, Episode, MINUTE, Part, SAVE_INTERVAL, STEP, Skew,
+    Condition, DEADLINE, Disturbance, Episode, MINUTE, Part, SAVE_INTERVAL, Skew,
 };
 
 /// tocsin assumes this delay if Alertmanager's metrics do not show it.
@@ -39,7 +39,6 @@ pub(super) enum Cause {
     OtherSender,
     StaleFlush,
     FlakyLink,
-    RemovedReplica,
 }
 
 const PAGE: &[Harm] = &[Harm::LostPage, Harm::LatePage];
@@ -47,7 +46,7 @@ const PAGE: &[Harm] = &[Harm::LostPage, Harm::LatePage];
 const OPEN: &[Harm] = &[Harm::OpenIncident, Harm::LostPage];
 
 /// Each with the harms that it may excuse, and the words that begin its entry.
-const CAUSES: [(Cause, &[Harm], &str); 22] = [
+const CAUSES: [(Cause, &[Harm], &str); 21] = [
     (Cause::BrokenPager, PAGE, "Alertmanager accepts the alert, but pages no one"),
     (Cause::FailedResolve, OPEN, "The pager fails during a page or its resolve"),
     (Cause::LostLog, OPEN, "Alertmanager loses its notification log"),
@@ -77,7 +76,6 @@ const CAUSES: [(Cause, &[Harm], &str); 22] = [
         "A replica sends a resolve after waiting for its turn",
     ),
     (Cause::FlakyLink, &[Harm::FalseResolve], "Only some requests get through in time"),
-    (Cause::RemovedReplica, &[Harm::FalseResolve], "A replica has left discovery"),
 ];
 
 pub(super) fn cause_of(finding: &Finding<'_>) -> Option<Cause> {
@@ -177,7 +175,6 @@ impl Cause {
                     && story.observed.tocsin.sent_late.contains(&story.source.name)
                     && story.faults(firing.start, firing.end).next().is_some()
             }
-            Self::RemovedReplica => is_at_pager && refires_at_removed_replica(story, at),
             Self::FlakyLink => is_at_pager && has_flaky_link(story, at),
             Self::StaleFlush if harm == Harm::Reopened => {
                 is_at_pager && closes_during_a_wait(story, at)
@@ -352,20 +349,6 @@ fn has_late_inhibitor_at_twin(story: &Story<'_>) -> bool {
         && inhibitors(story).any(is_late)
 }
 
-/// Returns true if a replica outside discovery has got an event's resolve, and flushes it `at` a time when
-/// the event fires again. It is sent no new firings.
-fn refires_at_removed_replica(story: &Story<'_>, at: u64) -> bool {
-    let (setup, firing) = (&story.script.setup, story.firing_before(at));
-    let earlier = story.firings.iter().rfind(|it| it.end < firing.start);
-    earlier.filter(|_| story.source.kind == Kind::Job).is_some_and(|earlier| {
-        let mut faults = story.faults(earlier.end, earlier.end);
-        at <= earlier.end + MINUTE + setup.group_interval
-            && faults.any(|it| {
-                it.disturbance == Disturbance::NotDiscovered && firing.start < it.period.end
-            })
-    })
-}
-
 /// Returns true if the link has applied requests late, or without a response.
 fn has_flaky_link(story: &Story<'_>, at: u64) -> bool {
     let lets_some_through = |it: Condition| {
@@ -386,10 +369,6 @@ fn awaits_other_sender(story: &Story<'_>, at: u64) -> bool {
         story.faults(0, at).any(|it| it.disturbance == Disturbance::RuleEngineRestart);
     let is_awaited =
         source.is_rule() && (setup.recipe == Recipe::Beside || (has_restart && !setup.has_grace()));
-    if (source.is_rule() || source.kind == Kind::Bypass) && is_refill_hindered(story, at) {
-        return story.group().count() > 1;
-    }
-
     let recent = || story.faults(at.saturating_sub(story.recovery() + setup.start_delay), at);
     if is_awaited {
         return story.group().count() > 1 && recent().any(delays_alerts);
@@ -406,19 +385,6 @@ fn awaits_other_sender(story: &Story<'_>, at: u64) -> bool {
     };
     source.kind == Kind::Bypass
         && recent().any(|it| it.disturbance.restarts_alertmanager() && has_news(it))
-}
-
-/// Returns true if a second fault, which lasts until about `at`, has hidden a restart from tocsin or cut it
-/// off before the senders' next resend.
-fn is_refill_hindered(story: &Story<'_>, at: u64) -> bool {
-    let mut restarts = story.faults(0, at).filter(|it| it.disturbance.restarts_alertmanager());
-    restarts.any(|restart| {
-        let mut faults = story.faults(restart.period.end, restart.period.end + RESEND_TIME);
-        restart.period.end <= at
-            && faults.any(|it| {
-                hides_status(it) && (it.period.start..=it.period.end + STEP).contains(&at)
-            })
-    })
 }
 
 /// Returns true if a fault has delayed the alert into the time between a replica's flush and its turn `at`.

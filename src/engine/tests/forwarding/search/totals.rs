@@ -37,10 +37,9 @@ const CEILINGS: &[(Tolerated, u32)] = &[
     (Tolerated::Excused(Cause::HiddenStartDelay), 8),
     (Tolerated::Excused(Cause::ShiftedMute), 38),
     (Tolerated::Excused(Cause::Twins), 1),
-    (Tolerated::Excused(Cause::OtherSender), 7),
+    (Tolerated::Excused(Cause::OtherSender), 2),
     (Tolerated::Excused(Cause::StaleFlush), 22),
     (Tolerated::Excused(Cause::FlakyLink), 6),
-    (Tolerated::Excused(Cause::RemovedReplica), 3),
     (Tolerated::Repeat, 5000),
     (Tolerated::ReopenedIncident, 5774),
 ];
