@@ -114,9 +114,9 @@ save() {
       sudo sed -i /^rule_files/d "${1%,*}"
       sudo tee -a "${1%,*}" <<<"${2/rule_files:/$'rule_files:\n  - rules.yml'}"
       ;;
-    *'.service, additions') grep = <<<"$2" | sudo sed -i '/^\[Service]$/r /dev/stdin' "${1%,*}" ;;
+    *'.service, additions') grep '=' <<<"$2" | sudo sed -i '/^\[Service]$/r /dev/stdin' "${1%,*}" ;;
     # A reader keeps the entry for their own Alertmanagers.
-    /etc/prometheus/prometheus.yml) sed "s/- static_configs.*alertmanager-1.*/- $own_entry/" <<<"$2rule_files: [rules.yml]" | sudo tee "$1" ;;
+    /etc/prometheus/prometheus.yml) printf '%srule_files: [rules.yml]\n' "$2" | sed "s/- static_configs.*alertmanager-1.*/- $own_entry/" | sudo tee "$1" ;;
     *) sudo tee "$1" <<<"$2" ;;
   esac
 }

@@ -87,7 +87,7 @@ save() {
     return
   fi
   if [[ $1 == *'.service, additions' ]]; then
-    grep = <<<"$2" | sed -i '/^\[Service]$/r /dev/stdin' "${1%,*}"
+    grep '=' <<<"$2" | sed -i '/^\[Service]$/r /dev/stdin' "${1%,*}"
     return
   fi
   mkdir -p "$(dirname "$1")"
