@@ -25,7 +25,8 @@ impl TypedValueParser for PathFlag {
         value: &OsStr,
     ) -> Result<PathBuf, clap::Error> {
         if value.to_string_lossy().contains("://") {
-            let name = flag.and_then(Arg::get_long).map_or("FILE".into(), |it| format!("--{it}"));
+            let name =
+                flag.and_then(Arg::get_long).map_or_else(|| "FILE".into(), |it| format!("--{it}"));
             let message = format!("{name} must be a path, not a URL\n");
             return Err(clap::Error::raw(ErrorKind::ValueValidation, message));
         }

@@ -48,7 +48,7 @@ impl PlanDefinition {
     pub(super) fn local_start(&self) -> Option<LocalOffsets> {
         let Options { local_name, fallback_name, .. } = &self.options;
         let is_all_local = local_name.is_some() && fallback_name.is_none();
-        self.local_offsets.or(is_all_local.then(LocalOffsets::default))
+        self.local_offsets.or_else(|| is_all_local.then(LocalOffsets::default))
     }
 }
 

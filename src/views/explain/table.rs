@@ -232,7 +232,9 @@ fn by_forwarding(record: &FiringRecord) -> Row {
 
     match record.forwarding {
         Forwarding::Absent => own.map_or(UNKNOWN, by_receivers),
-        Forwarding::Dropped => record.local.as_ref().map_or(certain(Verdict::Nobody), by_receivers),
+        Forwarding::Dropped => {
+            record.local.as_ref().map_or_else(|| certain(Verdict::Nobody), by_receivers)
+        }
         Forwarding::Silenced => certain(Verdict::Silenced),
         Forwarding::Pending => (Verdict::Waiting, false),
         Forwarding::Rejected | Forwarding::GivenUp => (Verdict::NotForwarded, false),
