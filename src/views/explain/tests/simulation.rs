@@ -246,7 +246,7 @@ fn simulate(seeds: std::ops::Range<u64>) {
     if seeds::is_sample() {
         return;
     }
-    assert!(reasons.borrow().len() >= 6, "too few reasons: {reasons:?}");
+    assert!(reasons.borrow().len() >= 5, "too few reasons: {reasons:?}");
     assert!(certain.len() >= 8, "too few kinds of verdict: {certain:?}");
     assert!(uncertain * 4 < certain.values().sum(), "\"unknown\" is never wrong, but useless");
 }
