@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 use crate::harness::{
-    Alertmanager, MockServer, Release, Reply, Sink, Tocsin, TocsinBuilder, binary, eventually,
-    free_addr, ok, wait_for_check, wait_for_pages,
+    Alertmanager, DEADLINE, MockServer, Release, Reply, Sink, Tocsin, TocsinBuilder, binary,
+    eventually, eventually_within, free_addr, ok, wait_for_check, wait_for_pages,
 };
 
 /// Forwards to `alertmanager`, and sends each alert to `pager` unless it matches `discarded`.
@@ -327,5 +327,11 @@ async fn the_history_tells_a_timeout_from_a_resolve() {
     assert_eq!(tocsin.push(&json!([{ "labels": labels, "endsAt": soon }])).await, Ok(200));
 
     wait_for_output(&tocsin, &["history", "Repaired"], "all alerts resolved").await;
-    wait_for_output(&tocsin, &["history", "Forgotten"], "all alerts timed out").await;
+
+    // The history learns of a timeout at the store's sweep, which runs once a minute.
+    let has_timed_out = || async {
+        let printed = tocsin.printed(&["history", "Forgotten"]).await;
+        printed.contains("all alerts timed out").then_some(())
+    };
+    eventually_within(2 * DEADLINE, "the timeout", has_timed_out).await;
 }
