@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 
 use super::Ledger;
-use super::gate::{AwaitedGroup, FLUSH_MARGIN, Gate};
+use super::gate::{AwaitedGroup, FLUSH_MARGIN};
 use super::gate_check::GateCheck;
 use super::recipient::Recipient;
 use super::state::DestinationState;
@@ -17,7 +17,7 @@ use crate::engine::forwarding::routing::GroupKey;
 use crate::engine::store::alerts::{AlertSlot, Alerts, Origin, StoredAlert};
 use crate::engine::store::ends::Audience;
 use crate::engine::store::restart_grace::RestartGrace;
-use crate::model::{Contact, Destination, GateReason, Timestamp};
+use crate::model::{Contact, Destination, GateReason, RESEND_TIME, Timestamp};
 
 impl Ledger {
     /// The gate for a request with these alerts, sorted by slot. Without any, the order of the backlog
@@ -43,7 +43,11 @@ impl Ledger {
             let others = others.filter_map(|slot| Some((slot, alerts.at(slot)?)));
             others.filter(is_due_firing).map(|(_, stored)| stored.changed).min()
         });
-        GateCheck { ledger: self, index, now, holds_all, earliest_firing }
+
+        // Only the status tells an outage from a restart.
+        let may_have_restarted_at =
+            Some(to.healthy_since).filter(|at| to.lacks_status && now < *at + RESEND_TIME);
+        GateCheck { ledger: self, index, now, holds_all, earliest_firing, may_have_restarted_at }
     }
 
     fn lacks_firing(
@@ -91,19 +95,19 @@ impl Ledger {
     }
 
     /// Returns true if direct pushes would not have brought this resolve to the restarted Alertmanager, and it
-    /// could close another sender's incident.
+    /// could close another sender's incident. No push up to `stale_until` has reached the new process.
     pub(super) fn is_stale(
         &self,
         state: &DestinationState,
-        gate: &Gate,
+        stale_until: Timestamp,
         slot: AlertSlot,
         resolve: &StoredAlert,
     ) -> bool {
         let ends_firing = || {
             let ended = self.ended.get(resolve.id).filter(|_| state.progress(slot).is_open());
-            ended.is_some_and(|it| it.ended_at > gate.stale_until)
+            ended.is_some_and(|it| it.ended_at > stale_until)
         };
-        let is_news = resolve.alert.updated_at > gate.stale_until
+        let is_news = resolve.alert.updated_at > stale_until
             && (resolve.origin == Origin::RuleEngine || ends_firing());
         !is_news && !self.routing(state.destination.set).is_always_alone(&resolve.alert.labels)
     }
@@ -151,7 +155,7 @@ impl Ledger {
         }
         gate.update_groups(now, is_awaited);
         let has_stale = gate.awaits_other_senders(now)
-            && resolves().any(|(slot, it)| self.is_stale(state, &gate, slot, it));
+            && resolves().any(|(slot, it)| self.is_stale(state, gate.stale_until, slot, it));
         gate.open(now, has_awaited, has_stale);
         self.destinations[index].gate = gate;
     }

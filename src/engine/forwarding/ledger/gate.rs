@@ -9,6 +9,7 @@
 //! | `OtherSenders` | The resolves that are no news, unless their alerts are always alone in their groups | Those senders have resent | 2m30s |
 //! | `Return` | Like `Restart`, for the alerts that it has missed | Likewise | 25s after the return |
 //! | `UnknownProcess` | All resolves | Its status is read | 25s: see `src/forward/identity.rs` |
+//! | | After a failed request or a new address, those of `OtherSenders` | Likewise | 2m30s |
 //! | `Backlog` | Resolves that are later than a pending firing | That one is sent | 25s after the resolve |
 //! | `NextStatus` | Resolves that were pushed since the last status | The next one is due: see `status_wait` | 10s |
 //! | `LateFiring` | The resolve of a late firing | It has had the firing for a flush: see `late` | |

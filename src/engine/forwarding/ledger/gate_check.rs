@@ -21,6 +21,8 @@ pub(super) struct GateCheck<'a> {
     pub(super) holds_all: Option<GateReason>,
     /// The earliest pending firing that the request lacks.
     pub(super) earliest_firing: Option<Sequence>,
+    /// Set if its status cannot be read, and it has just been discovered or has just failed a request.
+    pub(super) may_have_restarted_at: Option<Timestamp>,
 }
 
 impl GateCheck<'_> {
@@ -32,7 +34,7 @@ impl GateCheck<'_> {
         }
 
         let is_stale = state.gate.awaits_other_senders(now)
-            && self.ledger.is_stale(state, &state.gate, slot, stored);
+            && self.ledger.is_stale(state, state.gate.stale_until, slot, stored);
         let overtakes = self.earliest_firing.is_some_and(|firing| firing < stored.changed)
             && now < stored.resolved_at() + MAX_HOLD;
         let is_released = |reason| reason == GateReason::Restart && self.is_overdue(slot, stored);
@@ -42,7 +44,20 @@ impl GateCheck<'_> {
             .filter(|it| self.ledger.lacks_group(self.index, stored) && !is_released(*it)))
         .or_else(|| self.holds_all.filter(|_| !self.mutes_too_long(slot, stored)))
         .or_else(|| is_stale.then_some(GateReason::OtherSenders))
+        .or_else(|| self.may_be_stale(slot, stored).then_some(GateReason::UnknownProcess))
         .or_else(|| overtakes.then_some(GateReason::Backlog))
+    }
+
+    /// If it has restarted, the other senders have yet to resend. If it has not, it still
+    /// has the inhibitors, so their resolves must not wait. Only the configuration shows which those are.
+    fn may_be_stale(&self, slot: AlertSlot, resolve: &StoredAlert) -> bool {
+        let state = &self.ledger.destinations[self.index];
+        let routing = self.ledger.routing(state.destination.set);
+        self.may_have_restarted_at.is_some_and(|at| {
+            routing.plan.is_some()
+                && self.ledger.is_stale(state, at, slot, resolve)
+                && !(state.is_pending(slot) && routing.is_inhibitor(&resolve.alert.labels))
+        })
     }
 
     /// An Alertmanager that times out may still apply each request, and then mutes this inhibitor's targets.
