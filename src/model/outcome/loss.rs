@@ -15,11 +15,15 @@
 //! | Was not delivered, and the backup's page failed too | `Certain` | Missed |
 //! | Has no route to a pager, by accident | `Certain` | Missed |
 //! | Met an obstacle, and tocsin lost track of the notification log | `Possible` | Unknown |
+//! | Met failed requests, and tocsin missed a part of the firing, even without a log | `Possible` | Unknown |
 //! | Is unknown otherwise, as when clustering is off and there is no log | none | Unknown |
 //!
 //! `Possible` also needs the firing to have ended, and no other pager to have got the page.
 
-use super::facts::{FiringFacts, FiringPhase, PageEvidence, PageRoute, PageStage, PagerFacts};
+use super::facts::{
+    FiringFacts, FiringPhase, LostEvidence, Obstacle, PageEvidence, PageRoute, PageStage,
+    PagerFacts,
+};
 use super::judge::{Judgment, PageOutcome};
 use crate::model::confirmation::ConfirmationSubject;
 use crate::model::log_entry::IntegrationId;
@@ -54,9 +58,11 @@ impl FiringFacts {
         let has_known_route = page.pager != ConfirmationSubject::Alert;
         let was_due = has_known_route && page.is_wanted() && page.stage != PageStage::GroupWait;
         let has_ended = self.phase != FiringPhase::Firing;
+        let has_failed_unwatched = page.obstacle == Some(Obstacle::FailedRequests)
+            && page.evidence == PageEvidence::Lost(LostEvidence::NotWatched);
         was_due
             && has_ended
-            && page.has_log
+            && (page.has_log || has_failed_unwatched)
             && page.obstacle.is_some()
             && !self.has_reached_a_pager()
     }
