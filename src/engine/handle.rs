@@ -144,7 +144,7 @@ impl Engine {
                 None
             }
             Input::Removed { destination, outcome } => {
-                let changed = self.ledger.record_removed(&destination, &outcome);
+                let changed = self.ledger.record_removed(now, &destination, &outcome, &self.alerts);
                 changed.then(|| record::removed(now, &destination, &outcome))
             }
             Input::Unreachable(destination) => {

@@ -42,7 +42,7 @@ pub trait Store: Send + Sync {
     fn backlog(&self, to: Contact, fetch: Fetch) -> BoxFuture<PendingAlerts>;
     /// Returns the latest states of those `ids` that the Alertmanager is to be sent now.
     fn batch(&self, to: Contact, ids: Vec<AlertId>) -> BoxFuture<DueStates>;
-    /// Returns the removed Alertmanagers that still have events, each with the resolves that are due.
+    /// Returns the removed Alertmanagers that still have events, each with the states that are due.
     fn removed(&self) -> BoxFuture<Vec<(Destination, Vec<Accepted>)>>;
     fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()>;
     /// Reports that no one else sends these alerts, which their rule engine has dropped. Each has the push

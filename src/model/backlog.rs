@@ -215,4 +215,6 @@ pub enum RemovedOutcome {
     Resolved(Vec<AlertId>),
     /// The process that had accepted the events does not respond.
     Gone,
+    /// It has accepted these firing events, each with this end.
+    Fired(Vec<(AlertId, Timestamp)>),
 }

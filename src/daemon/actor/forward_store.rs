@@ -82,7 +82,7 @@ impl Store for ForwardStore {
     }
 
     fn removed(&self) -> BoxFuture<Vec<(Destination, Vec<Accepted>)>> {
-        self.read(|state| state.engine.last_resolves(state.now))
+        self.read(|state| state.engine.last_states(state.now))
     }
 
     fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()> {

@@ -80,10 +80,10 @@ impl Engine {
         self.ledger.batch(now, to, ids, &self.alerts)
     }
 
-    /// The removed Alertmanagers that still have events, each with the resolves that are due.
+    /// The removed Alertmanagers that still have events, each with the states that are due.
     #[must_use]
-    pub fn last_resolves(&self, now: Timestamp) -> Vec<(Destination, Vec<Accepted>)> {
-        self.ledger.last_resolves(now, &self.alerts)
+    pub fn last_states(&self, now: Timestamp) -> Vec<(Destination, Vec<Accepted>)> {
+        self.ledger.last_states(now, &self.alerts)
     }
 
     /// A request to an Alertmanager has ended. Returns true if that changed any durable state.

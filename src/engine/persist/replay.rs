@@ -120,7 +120,12 @@ impl Engine {
                 replayed.count(self.note_unreachable(now, &destination));
             }
             Record::Removed(destination, outcome) => {
-                replayed.count(self.ledger.record_removed(&destination, &outcome));
+                replayed.count(self.ledger.record_removed(
+                    now,
+                    &destination,
+                    &outcome,
+                    &self.alerts,
+                ));
             }
             Record::Late(step) => replayed.count(self.ledger.apply_late(now, &step, &self.alerts)),
             Record::Claimed(claims) => {

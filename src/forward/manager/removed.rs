@@ -1,7 +1,7 @@
 //! Sends the last resolves to the Alertmanagers that are no longer discovered.
 //!
 //! A replica that is drained keeps running. Without the resolve of a job's alert, it would page for
-//! that job for a year. The store selects the resolves. The address may go to another program, so
+//! that job for a year. The store selects the alerts. The address may go to another program, so
 //! tocsin stops as soon as the same process does not respond.
 
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::config::ConfigHash;
 use crate::forward::known_targets::KnownTargets;
 use crate::forward::post::{Api, PostRequest, PostVerdict, Trust};
 use crate::forward::set::Entry;
-use crate::model::{Accepted, Destination, Refill, RemovedOutcome};
+use crate::model::{Accepted, Change, Destination, Refill, RemovedOutcome};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
@@ -37,50 +37,56 @@ impl Manager {
         if removed.is_empty() {
             state.removed_at = None;
         }
-        for (destination, resolves) in removed {
+        for (destination, states) in removed {
             let set = state.sets.get(&ConfigHash::from_bytes(destination.set));
             let entry = set.map(|set| Arc::clone(&set.entry));
             let (this, known) = (self.clone(), state.known.borrow().clone());
             state.removed_tasks.spawn(async move {
-                let outcome = match entry {
-                    Some(entry) => this.resolve(&destination, &entry, &known, resolves).await,
-                    None => Some(RemovedOutcome::Gone),
+                let outcomes = match entry {
+                    Some(entry) => this.send_last(&destination, &entry, &known, states).await,
+                    None => vec![RemovedOutcome::Gone],
                 };
-                if let Some(outcome) = outcome {
-                    this.0.store.report_removed(destination, outcome).await;
+                for outcome in outcomes {
+                    this.0.store.report_removed(destination.clone(), outcome).await;
                 }
             });
         }
     }
 
-    /// Returns `None` if nothing has changed.
-    async fn resolve(
+    /// Returns no outcome if nothing has changed.
+    async fn send_last(
         &self,
         at: &Destination,
         entry: &Entry,
         known: &KnownTargets,
-        resolves: Vec<Accepted>,
-    ) -> Option<RemovedOutcome> {
+        states: Vec<Accepted>,
+    ) -> Vec<RemovedOutcome> {
         let (url, timeout) = (&at.url, entry.config.timeout);
         match entry.client.status(Arc::clone(url), timeout).await.map(|status| status.api) {
             Ok(Api::V2 { started_at }) if known.refill(at, started_at) != Refill::All => {}
-            _ => return Some(RemovedOutcome::Gone),
-        }
-        if resolves.is_empty() {
-            return None;
+            _ => return vec![RemovedOutcome::Gone],
         }
 
-        let (states, dropped) = entry.relabel(resolves);
+        let (states, dropped) = entry.relabel(states);
         let (states, _later) = first_request(states);
         if !states.is_empty() {
             let (body, path) = (self.body(entry, &states), self.path_of(&states));
             let request =
                 PostRequest { url: Arc::clone(url), body, timeout, path, may_connect: true };
-            let response = entry.client.post(request).await.ok()?;
+            let Ok(response) = entry.client.post(request).await else { return Vec::new() };
             if let PostVerdict::Failed { .. } = PostVerdict::of(&Ok(response), Trust::ServesApi) {
-                return None;
+                return Vec::new();
             }
         }
-        Some(RemovedOutcome::Resolved(states.iter().chain(&dropped).map(|it| it.id).collect()))
+
+        let (fired, resolved): (Vec<_>, Vec<_>) =
+            states.iter().chain(&dropped).partition(|it| it.change == Some(Change::Firing));
+        let fired = Vec::from_iter(fired.iter().map(|it| (it.id, it.alert.ends_at)));
+        let resolved = Vec::from_iter(resolved.iter().map(|it| it.id));
+        let outcomes = [
+            (!fired.is_empty()).then_some(RemovedOutcome::Fired(fired)),
+            (!resolved.is_empty()).then_some(RemovedOutcome::Resolved(resolved)),
+        ];
+        outcomes.into_iter().flatten().collect()
     }
 }

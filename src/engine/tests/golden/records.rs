@@ -72,7 +72,8 @@ pub(super) fn samples() -> Vec<(String, Vec<u8>)> {
     );
     samples
         .extend(steps.iter().map(|(name, it)| (format!("late/{name}"), record::late(at(10), it))));
-    for (name, outcome) in variants!(RemovedOutcome: Resolved(vec![AlertId(7)]), Gone) {
+    for (name, outcome) in variants!(RemovedOutcome: Resolved(vec![AlertId(7)]), Gone, Fired(vec![(AlertId(7), at(20))]))
+    {
         samples
             .push((format!("removed/{name}"), record::removed(at(10), &destination(), &outcome)));
     }

@@ -137,7 +137,7 @@ impl Store for Process {
     }
 
     fn removed(&self) -> BoxFuture<Vec<(Destination, Vec<Accepted>)>> {
-        self.call(|sim| sim.engine.last_resolves(sim.now))
+        self.call(|sim| sim.engine.last_states(sim.now))
     }
 
     fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()> {

@@ -407,7 +407,7 @@ impl Store for EngineStore {
     }
 
     fn removed(&self) -> BoxFuture<Vec<(Destination, Vec<Accepted>)>> {
-        Box::pin(std::future::ready(self.engine.lock().unwrap().last_resolves((self.clock)())))
+        Box::pin(std::future::ready(self.engine.lock().unwrap().last_states((self.clock)())))
     }
 
     fn report_removed(&self, destination: Destination, outcome: RemovedOutcome) -> BoxFuture<()> {
