@@ -4,12 +4,14 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::trials::{RULE, assert_harmless, fault, forwarder, inhibitor, job, source, target};
-use crate::engine::tests::forwarding::search::script::{Kind, LASTING, Source};
+use crate::engine::tests::forwarding::search::run::play;
+use crate::engine::tests::forwarding::search::script::{Kind, LASTING, Script, Source};
 use crate::engine::tests::forwarding::search::setup::{Own, Recipe, Setup};
+use crate::engine::tests::sim::Answer;
 use crate::engine::tests::simulation::notifier::Downtime;
 use crate::engine::tests::world::Disturbance::{
-    ChangedPassword, ClockSetBack, Freeze, Link, NotDiscovered, Outage, QuickRestart, Reboot,
-    RemovedRules, Replace, RuleEngineRestart, Tocsin,
+    ChangedPassword, ClockSetBack, FailsToStart, Freeze, Link, NotDiscovered, Outage, Pager,
+    QuickRestart, Reboot, RemovedRules, Replace, RuleEngineRestart, Tocsin,
 };
 use crate::engine::tests::world::{Condition, Episode, Order, Response, Skew};
 
@@ -228,4 +230,33 @@ fn an_event_that_a_frozen_alertmanager_applies_late_still_gets_its_hold() {
     let sources = joining(Kind::Job, Kind::OpenEnded { is_resolved: true }, 420..765);
     let faults = [fault(Freeze(Order::Reversed), 405..945)];
     assert_harmless(with_default_timers(Recipe::Port), &sources, &faults);
+}
+
+#[test]
+fn a_replica_that_has_left_discovery_does_not_resolve_a_job_that_has_failed_again() {
+    let setup = Setup::new(Recipe::Port, Own::NoOne, 3);
+    let faults = [Episode::new(NotDiscovered, Some(0), 425..965)];
+    let flapping = Source { firings: vec![420..465, 485..LASTING], ..job(0..0) };
+    assert_harmless(setup, &[flapping], &faults);
+
+    let next = Source::new("next", "job", Kind::Job, 485..LASTING);
+    assert_harmless(setup, &[job(420..465), next], &faults);
+}
+
+#[test]
+fn an_old_resolve_waits_for_the_senders_if_an_outage_may_have_been_a_restart() {
+    let faults = [fault(Replace, 775..800), fault(Link(Condition::StatusHangs), 785..1805)];
+    let setup = Setup { maintenance_at: 775, ..Setup::new(Recipe::Port, Own::NoOne, 1) };
+    assert_harmless(setup, &joining(Kind::Bypass, Kind::Job, 420..435), &faults);
+}
+
+#[test]
+fn a_late_page_that_meets_a_broken_pager_is_reported_without_the_log() {
+    let setup = Setup { own: Own::Backup, ..forwarder(Recipe::Socket) };
+    let faults = vec![fault(FailsToStart, 405..555), fault(Pager(Answer::Refuse), 480..1020)];
+    let sources = vec![source("before", RULE, 10..100), source("rule", RULE, 420..505)];
+    let script = Script::with_ending(setup, sources, faults);
+
+    let (played, _) = play(&script);
+    assert!(played.missed.iter().any(|(_, summary)| summary.ends_with(": rule")), "{script}");
 }

@@ -34,7 +34,7 @@ pub(crate) struct Played {
     pub(super) local: Vec<Message>,
     pub(super) backup: Vec<Message>,
     /// Each summary of `PagesMissed`, with its time.
-    pub(super) missed: Vec<(u64, String)>,
+    pub(crate) missed: Vec<(u64, String)>,
     /// The firings that tocsin has learned of, by their source's name and their index.
     pub(super) accepted: BTreeSet<(String, usize)>,
     /// When an Alertmanager has applied each alert.
