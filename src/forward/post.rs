@@ -191,9 +191,17 @@ pub(super) enum PostVerdict {
     Looped,
     /// The Alertmanager is up but rejects this batch. `permanent` if the status blames the alerts.
     Rejected { error: ForwardError, permanent: bool },
-    /// The request failed. `blames_server` if the alerts cannot be the cause, as after a 429. One
-    /// bad alert can cause a plain 500.
-    Failed { error: ForwardError, blames_server: bool, retry_after: Option<Duration> },
+    /// The request failed.
+    Failed { error: ForwardError, cause: Cause, retry_after: Option<Duration> },
+}
+
+/// What made a request fail.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// The alerts cannot be to blame, as after a 429.
+    Server,
+    /// The server or the alerts: one bad alert can cause a plain 500.
+    Unknown,
 }
 
 impl PostVerdict {
@@ -206,7 +214,7 @@ impl PostVerdict {
     /// POST into a GET without the alerts, so those are failures. So is a 2xx from something
     /// that is not an Alertmanager.
     pub(super) fn of(response: &Result<PostResponse, ForwardError>, trust: Trust) -> Self {
-        let failed = |error| Self::Failed { error, blames_server: false, retry_after: None };
+        let failed = |error| Self::Failed { error, cause: Cause::Unknown, retry_after: None };
         let response = match response {
             Ok(response) => response,
             Err(error) => return failed(error.clone()),
@@ -233,11 +241,11 @@ impl PostVerdict {
             200..300 => Self::Delivered,
             508 if response.tocsin.is_some() => Self::Looped,
             400 | 413 | 422 => Self::Rejected { error: error(), permanent: true },
-            status => Self::Failed {
-                error: error(),
-                blames_server: status == 429 || response.retry_after.is_some(),
-                retry_after: response.retry_after,
-            },
+            status => {
+                let asks_for_pause = status == 429 || response.retry_after.is_some();
+                let cause = if asks_for_pause { Cause::Server } else { Cause::Unknown };
+                Self::Failed { error: error(), cause, retry_after: response.retry_after }
+            }
         }
     }
 }

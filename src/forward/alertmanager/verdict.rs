@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Alertmanager, Batch, Source};
-use crate::forward::post::{ForwardError, PostVerdict};
+use crate::forward::post::{Cause, ForwardError, PostVerdict};
 use crate::forward::recovery::Recovery;
 use crate::forward::restart::Traffic;
 use crate::forward::unanswered::{self, Effect};
@@ -82,10 +82,10 @@ impl Alertmanager {
                 self.move_on(&batch.ids, &error, jitter, (now, instant));
                 None
             }
-            PostVerdict::Failed { error, blames_server, retry_after } => {
+            PostVerdict::Failed { error, cause, retry_after } => {
                 // Probes alternate with batches, so a batch may have only every other count.
                 let failures = self.health.failures() + 1;
-                if blames_server {
+                if cause == Cause::Server {
                     self.put_back(batch.ids, now, instant);
                 } else if failures >= BISECT_RESET_FAILURES && failures % BISECT_RESET_FAILURES <= 1
                 {

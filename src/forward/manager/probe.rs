@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
-use crate::forward::post::PostVerdict;
+use crate::forward::post::{Cause, PostVerdict};
 use crate::model::{Destination, FailureReason, Fetch, GateReason, Refill, Urgency};
 
 /// The default probe interval, and how old a target's status may be when a request is sent.
@@ -65,11 +65,11 @@ impl Manager {
                 PostVerdict::Rejected { error, .. } => {
                     *verdict = PostVerdict::Failed {
                         error: error.clone(),
-                        blames_server: true,
+                        cause: Cause::Server,
                         retry_after: None,
                     };
                 }
-                PostVerdict::Failed { blames_server, .. } => *blames_server = true,
+                PostVerdict::Failed { cause, .. } => *cause = Cause::Server,
                 PostVerdict::Delivered | PostVerdict::Looped => {}
             }
         }

@@ -13,7 +13,7 @@ use super::state::{SendResult, State, TaskResult};
 use crate::config::ConfigHash;
 use crate::forward::alertmanager::{Alertmanager, Batch, RejectedAlert};
 use crate::forward::health::{LastResponse, OutageChange};
-use crate::forward::post::PostVerdict;
+use crate::forward::post::{Cause, PostVerdict};
 use crate::model::{
     AlertId, ChangeOutcome, Destination, ForwardOutcome, GateReason, PendingAlerts, Refill,
     Timestamp,
@@ -88,7 +88,8 @@ impl Manager {
                 // Count the alerts that the request would have carried.
                 let count =
                     alertmanager.len().max(batch.ids.len()).min(self.0.options.max_batch_size);
-                let verdict = PostVerdict::Failed { error, blames_server: true, retry_after: None };
+                let verdict =
+                    PostVerdict::Failed { error, cause: Cause::Server, retry_after: None };
                 self.record_response(alertmanager, count, &verdict, Duration::ZERO);
                 alertmanager.handle_verdict(batch, verdict, jitter, now, instant);
                 alertmanager.restart.on_contact_lost();

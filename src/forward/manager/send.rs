@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
 use crate::forward::alertmanager::Batch;
-use crate::forward::post::{PostError, PostRequest, PostVerdict};
+use crate::forward::post::{Cause, PostError, PostRequest, PostVerdict};
 use crate::forward::set::Entry;
 use crate::forward::unanswered::Effect;
 use crate::model::{
@@ -267,7 +267,7 @@ impl Manager {
             } => {
                 // Bisecting continues, because a target may reject empty lists but accept alerts.
                 let verdict =
-                    PostVerdict::Failed { error, blames_server: false, retry_after: None };
+                    PostVerdict::Failed { error, cause: Cause::Unknown, retry_after: None };
                 return SendResult::Responded { verdict, tocsin, took };
             }
             failed => return failed,
@@ -298,7 +298,7 @@ impl Manager {
             return sent;
         }
         let SendResult::Responded {
-            verdict: PostVerdict::Failed { error, blames_server: false, .. },
+            verdict: PostVerdict::Failed { error, cause: Cause::Unknown, .. },
             tocsin,
             took,
         } = sent
@@ -312,9 +312,9 @@ impl Manager {
 
         let verdict = match probed {
             SendResult::Responded {
-                verdict: PostVerdict::Failed { blames_server, retry_after, .. },
+                verdict: PostVerdict::Failed { cause, retry_after, .. },
                 ..
-            } => PostVerdict::Failed { error, blames_server, retry_after },
+            } => PostVerdict::Failed { error, cause, retry_after },
             SendResult::Responded { .. } => PostVerdict::Rejected { error, permanent: false },
             // The Alertmanager is unreachable or has restarted.
             other => return other,
