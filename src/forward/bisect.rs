@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::post::FailureKind;
 use crate::model::AlertId;
 use crate::model::backoff::Backoff;
 
@@ -204,15 +205,15 @@ impl Bisector {
         self.isolated.entry(id).or_insert(new)
     }
 
-    /// Records a failed batch; `permanent` if the status blames the alerts. Returns the alert to
-    /// reject, if any, and whether it was rejected before.
+    /// Records a failed batch. Returns the alert to reject, if any, and whether it was rejected
+    /// before.
     pub(super) fn record_failure(
         &mut self,
         ids: Vec<AlertId>,
-        permanent: bool,
+        kind: FailureKind,
         now: Instant,
     ) -> Option<(AlertId, bool)> {
-        self.failures = self.failures.saturating_add(u32::from(!permanent));
+        self.failures = self.failures.saturating_add(u32::from(kind == FailureKind::Retryable));
         if self.failures > THROTTLE_AFTER {
             self.throttled_until = Some(now + THROTTLE_INTERVAL);
         }
@@ -231,7 +232,7 @@ impl Bisector {
         let is_culprit = isolated.attempts >= MAX_ATTEMPTS
             && accepted_batches > isolated.accepted_before
             && is_trusted;
-        if permanent || is_culprit {
+        if kind == FailureKind::Permanent || is_culprit {
             isolated.due = None;
             return Some((id, std::mem::replace(&mut isolated.is_rejected, true)));
         }
@@ -250,18 +251,19 @@ impl Bisector {
 
 #[cfg(test)]
 mod tests {
+    use super::FailureKind::{Permanent, Retryable};
     use super::*;
 
     /// Simulates an Alertmanager that fails every request with an alert in `bad`, for at most 2000
     /// requests. Returns the rejected IDs, the accepted IDs and the number of requests.
-    fn simulate(bad: &[u64], count: u64, permanent: bool) -> (Vec<u64>, Vec<u64>, usize) {
+    fn simulate(bad: &[u64], count: u64, kind: FailureKind) -> (Vec<u64>, Vec<u64>, usize) {
         let (mut bisector, mut now) = (Bisector::default(), Instant::now());
         let (mut rejected, mut accepted, mut requests) = (Vec::new(), Vec::new(), 0);
         let mut batch = Some((0..count).map(AlertId).collect::<Vec<_>>());
         while let Some(ids) = batch.filter(|_| requests < 2000) {
             requests += 1;
             if ids.iter().any(|id| bad.contains(&id.0)) {
-                rejected.extend(bisector.record_failure(ids, permanent, now).map(|(id, _)| id.0));
+                rejected.extend(bisector.record_failure(ids, kind, now).map(|(id, _)| id.0));
             } else {
                 accepted.extend(ids.iter().map(|id| id.0));
                 bisector.record_success(&ids, now);
@@ -276,8 +278,8 @@ mod tests {
 
     #[tokio::test]
     async fn bad_alerts_are_rejected_and_the_others_delivered() {
-        for permanent in [true, false] {
-            let (rejected, accepted, requests) = simulate(&[100, 200], 256, permanent);
+        for kind in [Permanent, Retryable] {
+            let (rejected, accepted, requests) = simulate(&[100, 200], 256, kind);
             assert_eq!((rejected, accepted.len()), (vec![100, 200], 254));
             assert!(requests < 45, "{requests}");
         }
@@ -286,22 +288,22 @@ mod tests {
     #[tokio::test]
     async fn nothing_is_rejected_if_every_request_fails() {
         let all: Vec<u64> = (0..256).collect();
-        assert_eq!(simulate(&all, 256, false).0, Vec::<u64>::new());
-        assert_eq!(simulate(&[0], 1, false).0, Vec::<u64>::new());
+        assert_eq!(simulate(&all, 256, Retryable).0, Vec::<u64>::new());
+        assert_eq!(simulate(&[0], 1, Retryable).0, Vec::<u64>::new());
     }
 
     #[tokio::test]
     async fn random_failures_suspend_rejections() {
         let (mut bisector, now) = (Bisector::default(), Instant::now());
         for id in [1, 2] {
-            assert_eq!(bisector.record_failure(vec![AlertId(id)], false, now), None);
+            assert_eq!(bisector.record_failure(vec![AlertId(id)], Retryable, now), None);
         }
         bisector.record_success(&[AlertId(1)], now);
         for _ in 0..20 {
-            assert_eq!(bisector.record_failure(vec![AlertId(2)], false, now), None);
+            assert_eq!(bisector.record_failure(vec![AlertId(2)], Retryable, now), None);
         }
         assert_eq!(
-            bisector.record_failure(vec![AlertId(2)], false, now + DISTRUST_PERIOD),
+            bisector.record_failure(vec![AlertId(2)], Retryable, now + DISTRUST_PERIOD),
             Some((AlertId(2), false))
         );
     }
@@ -309,9 +311,9 @@ mod tests {
     #[tokio::test]
     async fn a_flood_of_rejections_does_not_displace_an_alert_that_awaits_its_retry() {
         let (mut bisector, now) = (Bisector::default(), Instant::now());
-        bisector.record_failure(vec![AlertId(0)], false, now);
+        bisector.record_failure(vec![AlertId(0)], Retryable, now);
         for id in (1..).take(MAX_ISOLATED) {
-            bisector.record_failure(vec![AlertId(id)], true, now);
+            bisector.record_failure(vec![AlertId(id)], Permanent, now);
         }
         assert_eq!(bisector.next(now + RETRY_BACKOFF.max), Some(vec![AlertId(0)]));
     }

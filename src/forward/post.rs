@@ -189,10 +189,19 @@ pub(super) enum PostVerdict {
     Delivered,
     /// The target is a tocsin that the alerts came through, so it has them already.
     Looped,
-    /// The Alertmanager is up but rejects this batch. `permanent` if the status blames the alerts.
-    Rejected { error: ForwardError, permanent: bool },
+    /// The Alertmanager is up but rejects this batch.
+    Rejected { error: ForwardError, kind: FailureKind },
     /// The request failed.
     Failed { error: ForwardError, cause: Cause, retry_after: Option<Duration> },
+}
+
+/// Whether a retry of the same alerts can succeed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum FailureKind {
+    /// The status blames the alerts, as a 400 does.
+    Permanent,
+    /// It does not, as with a 500 or a timeout.
+    Retryable,
 }
 
 /// What made a request fail.
@@ -240,7 +249,7 @@ impl PostVerdict {
             }
             200..300 => Self::Delivered,
             508 if response.tocsin.is_some() => Self::Looped,
-            400 | 413 | 422 => Self::Rejected { error: error(), permanent: true },
+            400 | 413 | 422 => Self::Rejected { error: error(), kind: FailureKind::Permanent },
             status => {
                 let asks_for_pause = status == 429 || response.retry_after.is_some();
                 let cause = if asks_for_pause { Cause::Server } else { Cause::Unknown };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Alertmanager, Batch, Source};
-use crate::forward::post::{Cause, ForwardError, PostVerdict};
+use crate::forward::post::{Cause, FailureKind, ForwardError, PostVerdict};
 use crate::forward::recovery::Recovery;
 use crate::forward::restart::Traffic;
 use crate::forward::unanswered::{self, Effect};
@@ -63,13 +63,13 @@ impl Alertmanager {
                 self.bisector.record_unverified(batch.ids, instant);
                 None
             }
-            PostVerdict::Rejected { error, permanent } => {
+            PostVerdict::Rejected { error, kind } => {
                 self.health.mark_healthy(now);
-                let rejected = self.bisector.record_failure(batch.ids, permanent, instant);
+                let rejected = self.bisector.record_failure(batch.ids, kind, instant);
                 // It has accepted the empty list that followed.
                 self.recovery.on_accepted(self.has_more());
 
-                if permanent || rejected.is_some() {
+                if kind == FailureKind::Permanent || rejected.is_some() {
                     self.health.mark_unblocked();
                 } else {
                     self.health.mark_blocked(&error, self.len(), now, instant);
@@ -95,7 +95,7 @@ impl Alertmanager {
                 } else {
                     // The failures of a distrusted Alertmanager reject no alert.
                     self.bisector.distrust(instant);
-                    self.bisector.record_failure(batch.ids, false, instant);
+                    self.bisector.record_failure(batch.ids, FailureKind::Retryable, instant);
                 }
 
                 let until = instant + self.health.next_backoff(retry_after, jitter);

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::Manager;
 use super::state::{Recipient, SendResult, TaskResult};
 use crate::forward::alertmanager::Batch;
-use crate::forward::post::{Cause, PostError, PostRequest, PostVerdict};
+use crate::forward::post::{Cause, FailureKind, PostError, PostRequest, PostVerdict};
 use crate::forward::set::Entry;
 use crate::forward::unanswered::Effect;
 use crate::model::{
@@ -315,7 +315,9 @@ impl Manager {
                 verdict: PostVerdict::Failed { cause, retry_after, .. },
                 ..
             } => PostVerdict::Failed { error, cause, retry_after },
-            SendResult::Responded { .. } => PostVerdict::Rejected { error, permanent: false },
+            SendResult::Responded { .. } => {
+                PostVerdict::Rejected { error, kind: FailureKind::Retryable }
+            }
             // The Alertmanager is unreachable or has restarted.
             other => return other,
         };
