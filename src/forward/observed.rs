@@ -37,8 +37,8 @@ struct State {
     read_for_resolves_at: Option<Instant>,
     /// Whether it, or a target that it replaces, has served API v2.
     expects_api: bool,
-    lacks_api: bool,
-    is_replaced: bool,
+    /// Set if the last response was not a status.
+    missing_api: Option<MissingApi>,
     /// How many seconds its clock is ahead, if the difference is too large.
     clock_offset: Option<i64>,
     resolve_timeout: Option<Duration>,
@@ -49,6 +49,15 @@ struct State {
     /// With the time at which they were read.
     silences: Option<(Timestamp, Arc<SilenceTable>)>,
     start_delay: StartDelay,
+}
+
+/// Why a target has responded without a status.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum MissingApi {
+    /// It has responded with a redirect or a client error, or has never served API v2.
+    NotServed,
+    /// Something else responds with 2xx in place of a former API v2 target.
+    Replaced,
 }
 
 impl State {
@@ -83,10 +92,10 @@ impl Observed {
             Api::Other | Api::Missing => state.identity.on_status(None, now),
             Api::Unknown => state.identity.on_failed_status(now),
         }
-        (state.lacks_api, state.is_replaced) = match status.api {
-            Api::V2 { .. } => (false, false),
-            Api::Other => (true, state.expects_api),
-            Api::Missing => (true, false),
+        state.missing_api = match status.api {
+            Api::V2 { .. } => None,
+            Api::Other if state.expects_api => Some(MissingApi::Replaced),
+            Api::Other | Api::Missing => Some(MissingApi::NotServed),
             Api::Unknown => return,
         };
 
@@ -167,7 +176,7 @@ impl Observed {
     /// Whether the status must be read before the next request.
     pub(super) fn is_due(&self, interval: Duration) -> bool {
         let state = self.state();
-        state.is_replaced
+        state.missing_api == Some(MissingApi::Replaced)
             || state.holds_resolves()
             || state.requested_at.is_none_or(|at| at.elapsed() >= interval)
     }
@@ -175,7 +184,7 @@ impl Observed {
     /// Returns true while an Alertmanager's status is missing, so that it may have restarted.
     pub(super) fn lacks_status(&self) -> bool {
         let state = self.state();
-        state.expects_api && (state.lacks_api || !state.identity.is_identified())
+        state.expects_api && (state.missing_api.is_some() || !state.identity.is_identified())
     }
 
     /// Returns true while its resolves wait for that status.
@@ -204,12 +213,10 @@ impl Observed {
 
     pub(super) fn trust(&self) -> Trust {
         let state = self.state();
-        if state.is_replaced {
-            Trust::Replaced
-        } else if state.expects_api && !state.lacks_api {
-            Trust::ServesApi
-        } else {
-            Trust::Unverified
+        match state.missing_api {
+            Some(MissingApi::Replaced) => Trust::Replaced,
+            None if state.expects_api => Trust::ServesApi,
+            Some(MissingApi::NotServed) | None => Trust::Unverified,
         }
     }
 
@@ -217,7 +224,7 @@ impl Observed {
     pub(super) fn warnings(&self) -> Vec<String> {
         let state = self.state();
         let mut warnings = Vec::new();
-        if state.lacks_api && !state.is_replaced {
+        if state.missing_api == Some(MissingApi::NotServed) {
             let warning = "The target does not serve /api/v2/status to tocsin, which therefore \
                            cannot tell whether an Alertmanager receives the alerts. Check the \
                            credentials, the address and any proxy";
