@@ -203,9 +203,9 @@ impl SilenceTable {
     ) -> Vec<Arc<Silence>> {
         let is_wanted = |stored: &&StoredSilence| {
             let silence = stored.silence();
-            let reach =
+            let counts_until =
                 if silence.is_acknowledgement() { silence.starts_at } else { silence.ends_at };
-            since <= reach
+            since <= counts_until
                 && silence.starts_at <= until.min(silence.ends_at)
                 && self.owners.applies(stored, labels)
         };
