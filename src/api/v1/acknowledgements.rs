@@ -91,8 +91,8 @@ fn was_acknowledged_by(table: &AlertTable, index: usize, id: &str) -> bool {
 
 /// `found` is ascending. With `covers_all`, the client has chosen the states to acknowledge.
 fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
-    let is_covered = |index: usize| table.live.alerts[index].is_covered;
-    let covered = found.iter().filter(|index| is_covered(**index)).count();
+    let is_left = |index: usize| table.live.alerts[index].is_left_to_alertmanager;
+    let covered = found.iter().filter(|index| is_left(**index)).count();
     let notifies = match who_notifies(&table.live) {
         "tocsin" if covered == found.len() && !found.is_empty() => "fallback",
         who => who,
@@ -104,7 +104,7 @@ fn render(table: &AlertTable, found: &[usize], covers_all: bool) -> Value {
 
     let mut listed = found.to_vec();
     listed.sort_by_key(|index| {
-        (is_covered(*index), table.entries[*index].state, table.entries[*index].severity)
+        (is_left(*index), table.entries[*index].state, table.entries[*index].severity)
     });
     listed.truncate(MAX_LISTED_ALERTS);
 

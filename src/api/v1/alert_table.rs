@@ -487,7 +487,7 @@ fn is_silenced(live: &StatusView, alert: &LiveAlert) -> bool {
     let silences = live.silences(alert);
     let is_waiting = |it: &&Arc<Silence>| table.owners().scope(it) == SilenceScope::Waiting;
     table.mute_alertmanagers(&silences, &alert.alert.labels)
-        || (!alert.is_covered && silences.iter().any(is_waiting))
+        || (!alert.is_left_to_alertmanager && silences.iter().any(is_waiting))
 }
 
 /// Returns the state of an alert that the copy of the Alertmanagers' rules mutes in an outage.

@@ -155,7 +155,7 @@ pub(super) fn undelivered(table: &AlertTable) -> Vec<Notification> {
     let has_stranded = table.live.stranded().is_some();
     let failed = table.alerts().filter(|(_, alert, entry)| {
         entry.held.is_none()
-            && ((has_stranded && !alert.is_covered)
+            && ((has_stranded && !alert.is_left_to_alertmanager)
                 || table.confirmations(alert).iter().any(|one| one.state.needs_backup()))
     });
     notifications(table, &failed.map(|(index, ..)| index).collect::<Vec<_>>())
@@ -270,7 +270,7 @@ fn add(summaries: &mut Summaries, table: &AlertTable, alert: &LiveAlert, entry: 
     add_acknowledgement(summaries, entry);
 
     let mut is_forwarded =
-        table.live.delivery.is_none() || (alert.is_covered && withheld.is_none());
+        table.live.delivery.is_none() || (alert.is_left_to_alertmanager && withheld.is_none());
     let mut inhibitor = None;
     for (group, member, muted) in table.groups(entry) {
         let root = table.live.root_of(group);

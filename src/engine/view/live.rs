@@ -129,7 +129,7 @@ impl Engine {
                 // The backup is done with it, so only its forwarding is left to show.
                 still_forwarded.push(LiveAlert {
                     has_timed_out: true,
-                    is_covered: true,
+                    is_left_to_alertmanager: true,
                     facts: None,
                     ..alert
                 });
@@ -184,7 +184,7 @@ impl Engine {
             is_restored: grace.is_restored(&stored.alert, now),
             is_in_grace: stored.end(Audience::Sender) <= now && shown.ends_at > now,
             has_timed_out: false,
-            is_covered: self.delivery.is_left_to_alertmanager(stored.id),
+            is_left_to_alertmanager: self.delivery.is_left_to_alertmanager(stored.id),
             facts: self.backup.facts(stored.id).cloned(),
             began_at: Timestamp::ZERO,
             accepted: 0,
@@ -253,8 +253,8 @@ impl StatusView {
         self.delivery
             .as_ref()
             .filter(|delivery| delivery.plan().backup.is_some() && !self.is_idle)?;
-        let uncovered = self.alerts.iter().filter(|it| !it.is_covered);
-        Some(uncovered.filter(|it| PagesMissed::of(&it.alert.labels).is_none()).count())
+        let stranded = self.alerts.iter().filter(|it| !it.is_left_to_alertmanager);
+        Some(stranded.filter(|it| PagesMissed::of(&it.alert.labels).is_none()).count())
     }
 
     /// The alerts that an integration was notified of, or that an Alertmanager has accepted.
@@ -355,7 +355,7 @@ impl StatusView {
         let targets = self.targets(alert, None);
         next.retain(|next| {
             let root = plan.root_of_receiver(&next.rule.from);
-            !(alert.is_covered && root == Root::Main)
+            !(alert.is_left_to_alertmanager && root == Root::Main)
                 && self.acknowledgement(alert).is_none()
                 && self.mute_reason_in(root, alert, &targets).is_none()
         });
@@ -393,7 +393,7 @@ impl StatusView {
         match self.delivery.as_ref()?.plan().roots() {
             [only] => reason_in(*only),
             _ => reason_in(Root::Local)
-                .filter(|_| alert.is_covered || reason_in(Root::Main).is_some()),
+                .filter(|_| alert.is_left_to_alertmanager || reason_in(Root::Main).is_some()),
         }
     }
 
@@ -413,7 +413,7 @@ impl StatusView {
             return Some(MuteReason::Silenced(Arc::clone(silence)));
         }
         // The Alertmanagers have their own inhibition rules. tocsin knows only their silences.
-        if alert.is_covered && root == Root::Main {
+        if alert.is_left_to_alertmanager && root == Root::Main {
             return None;
         }
         let (_, inhibitor) =

@@ -25,7 +25,7 @@ pub struct LiveAlert {
     /// Whether this is an event that has timed out in tocsin, but is still forwarded.
     pub has_timed_out: bool,
     /// Whether tocsin is a backup and leaves this alert to the Alertmanagers.
-    pub is_covered: bool,
+    pub is_left_to_alertmanager: bool,
     /// `None` unless tocsin is a sidecar that confirms delivery.
     pub facts: Option<Arc<FiringFacts>>,
     /// An acknowledgement covers the alert if it starts at this time or later.

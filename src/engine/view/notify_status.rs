@@ -306,7 +306,7 @@ impl LiveGroup {
     /// Returns true if this group leaves the alert to the Alertmanagers.
     #[must_use]
     pub fn leaves(&self, alert: &LiveAlert) -> bool {
-        alert.is_covered && !self.options.role.is_local()
+        alert.is_left_to_alertmanager && !self.options.role.is_local()
     }
 
     /// The alert's status at each integration of the receiver.

@@ -166,7 +166,7 @@ fn row_json<'a>(
         summary: truncate_for_display(table.live.alerts[first].alert.summary()),
         notifications: notifications(table, indexes),
         outcomes: outcomes(table, indexes),
-        covered: indexes.iter().all(|index| table.live.alerts[*index].is_covered),
+        covered: indexes.iter().all(|index| table.live.alerts[*index].is_left_to_alertmanager),
         alerts: listed.iter().map(|index| alert_json(table, *index, &common_labels)).collect(),
         offset: open.map(|page| page.start),
     }

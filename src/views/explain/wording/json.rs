@@ -66,7 +66,8 @@ fn alert(evidence: &AlertEvidence, record: &FiringRecord) -> response::Alert {
     response::Alert {
         fingerprint: Fingerprint::of(evidence.labels()).to_string(),
         state: state.to_owned(),
-        stranded: record.backup.is_some() && evidence.current().is_some_and(|it| !it.is_covered),
+        stranded: record.backup.is_some()
+            && evidence.current().is_some_and(|it| !it.is_left_to_alertmanager),
         labels: evidence.labels().into(),
         annotations: (&evidence.content.annotations).into(),
         starts_at: evidence.period().0.to_rfc3339_millis(),
