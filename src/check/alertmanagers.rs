@@ -4,6 +4,7 @@ use super::common;
 use super::verdict::{Finding, Subject, list};
 use crate::config::{AlertmanagerConfig, Config, SdConfig};
 use crate::daemon::backup::prometheus::{List, Listed, Observation, is_implied, needs_credentials};
+use crate::engine::{Plan, Root};
 use crate::forward::QueueView;
 use crate::model::{Destination, Timestamp};
 use crate::remote::prometheus::{ReadError, ReadErrorKind};
@@ -40,20 +41,14 @@ pub(super) fn alertmanager_findings(
     observed: Option<&Observation>,
     forwarding: &Forwarding,
     config: &Config,
-    is_backup: bool,
+    backup: Option<&Plan>,
 ) -> Vec<Finding> {
     let followed = if is_implied(config) { observed } else { None };
     if let Some(finding) = followed.and_then(unusable_list) {
         return vec![finding];
     }
 
-    let link = Link {
-        forwarding,
-        observed,
-        followed,
-        is_backup,
-        has_local_routes: config.local_routes.is_some(),
-    };
+    let link = Link { forwarding, observed, followed, backup };
     let entries = config.prometheus.iter().flat_map(|file| &file.alerting.alertmanagers);
     let mut findings: Vec<Finding> = entries.flat_map(|entry| link.entry(entry)).collect();
     link.add_empty_list(&mut findings);
@@ -132,8 +127,8 @@ struct Link<'a> {
     observed: Option<&'a Observation>,
     /// Set if the Alertmanagers are those that Prometheus lists.
     followed: Option<&'a Observation>,
-    is_backup: bool,
-    has_local_routes: bool,
+    /// The plan, if it has a backup.
+    backup: Option<&'a Plan>,
 }
 
 impl Link<'_> {
@@ -218,7 +213,7 @@ impl Link<'_> {
             );
         }
 
-        let fix = if self.observed.is_some() || self.is_backup {
+        let fix = if self.observed.is_some() || self.backup.is_some() {
             "See tocsin's log. If this is Prometheus's own file, its relative paths and its \
              discovery may not work here. With --prometheus.url, tocsin needs no prometheus.yml."
         } else {
@@ -270,15 +265,13 @@ impl Link<'_> {
         if accepting > 0 {
             return Finding::warning(message, &fix);
         }
-        if !self.is_backup {
-            return Finding::failed(message, &fix);
-        }
+        let Some(plan) = self.backup else { return Finding::failed(message, &fix) };
 
         let consequence = if is_unproven {
             "the backup is not paged until forwarding has worked"
         } else if is_locked_out {
             "only tocsin is locked out, and Prometheus still delivers"
-        } else if self.has_local_routes {
+        } else if plan.has(Root::Local) {
             "only the backup and the local routes can be notified"
         } else {
             "only the backup can be paged"

@@ -149,8 +149,8 @@ impl Facts {
         seen: SeenSenders,
     ) -> Option<Self> {
         let prepared = Arc::clone(&daemon.prepared.borrow());
-        let is_backup = backup_of(&prepared).is_some();
-        let limit = if is_backup { MAX_ALERTS } else { 0 };
+        let backup = backup_of(&prepared).map(Arc::as_ref);
+        let limit = if backup.is_some() { MAX_ALERTS } else { 0 };
         let read = daemon.engine.read(move |state| {
             let alerts = state.engine.alerts().iter();
             let firing = alerts.filter(|it| it.fires(Audience::Routes, state.now)).take(limit);
@@ -171,11 +171,11 @@ impl Facts {
         let prometheus = daemon.prometheus.as_ref().map(|handle| handle.observed.borrow().clone());
         let polled = prometheus.as_ref();
         let mut alertmanagers =
-            alertmanagers::alertmanager_findings(polled, &forwarding, &prepared.config, is_backup);
+            alertmanagers::alertmanager_findings(polled, &forwarding, &prepared.config, backup);
         alertmanagers.extend(setup::alertmanager_warnings(daemon, &forwarding.queues));
 
         let rule_engine =
-            sender_findings(daemon, options, &senders, polled, address, is_backup).await?;
+            sender_findings(daemon, options, &senders, polled, address, backup).await?;
         let observed = Observed {
             configuration: setup::configuration(daemon, options),
             rule_engine,
@@ -190,7 +190,7 @@ impl Facts {
         let paging_failures =
             daemon.engine.read(|state| state.engine.paging_failures(state.now)).await?;
         let misses = daemon.engine.read(|state| state.engine.untold_misses(state.now)).await?;
-        let view = daemon.engine.delivery().await.filter(|_| is_backup);
+        let view = daemon.engine.delivery().await.filter(|_| backup.is_some());
         let silences = view.iter().flat_map(|view| view.silences().iter());
         let silences = silences.map(|(silence, _)| Arc::clone(silence)).collect();
         let name = polled.map_or("…", Observation::name);
@@ -271,7 +271,7 @@ async fn sender_findings(
     senders: &Senders,
     polled: Option<&Observation>,
     address: Option<SocketAddr>,
-    is_backup: bool,
+    backup: Option<&Plan>,
 ) -> Option<Vec<Finding>> {
     let read = daemon.engine.read(|state| {
         let now = state.now;
@@ -284,7 +284,8 @@ async fn sender_findings(
     match polled {
         Some(polled) => {
             let own = rule_engine::findings(daemon, options, polled, address, now).into_iter();
-            let needs_no_page = polled.silent.is_some() && is_reported == Some(true) && !is_backup;
+            let needs_no_page =
+                polled.silent.is_some() && is_reported == Some(true) && backup.is_none();
             findings.extend(own.map(|it| if needs_no_page { it.keeping_heartbeat() } else { it }));
             findings.extend(senders.besides(polled.name(), now));
         }
