@@ -4,6 +4,10 @@
 //! resent every minute, that time stays 10:00. Otherwise each resend would postpone the backup's
 //! page.
 //!
+//! The *backup* is the receiver that tocsin pages if Alertmanager has not delivered an alert by its
+//! deadline. tocsin looks for deliveries in *rounds*, each of which reads the Alertmanagers'
+//! notification logs.
+//!
 //! The last accepted request shows that an Alertmanager is running, and may have paged, even if
 //! tocsin cannot read its log.
 //!

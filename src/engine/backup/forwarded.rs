@@ -26,7 +26,7 @@ use crate::engine::store::alerts::StoredAlert;
 use crate::engine::store::ends::Audience;
 use crate::model::{Alert, AlertId, Change, LabelSet, Sequence, Timestamp, UpstreamMute};
 
-/// Limits the routing that one question about new pages costs in a storm.
+/// How many new firings `has_accepted_page_since` routes at most, which limits its cost in a storm.
 const MAX_ROUTED: usize = 1000;
 
 /// The alerts that each entry's Alertmanagers have accepted, and those that have ended.
@@ -54,16 +54,19 @@ pub(crate) struct StoredReads {
     pub(crate) stale_guard: Arc<StaleEntryGuard>,
 }
 
+/// A firing whose outcome, such as Paged or Missed, is not final, with its alert's labels.
 #[derive(Debug)]
 pub(crate) struct LabeledFiring {
     pub(crate) key: FiringKey,
     pub(crate) firing: OpenFiring,
     pub(crate) labels: LabelSet,
-    /// Whether late delivery can still page for it.
+    /// Whether the firing can still page although it has ended, because tocsin sends it again after
+    /// an outage. That is *late delivery*.
     pub(crate) may_be_late: bool,
-    /// Whether the backup is told of its loss without waiting for that, because the outage goes on.
+    /// Whether the backup is told of the lost page without waiting for late delivery, because the
+    /// outage goes on.
     pub(crate) is_reported_early: bool,
-    /// The entries that were not sent it late, because it was muted.
+    /// The entries at which late delivery left the firing out, because it was muted there.
     pub(crate) muted_at: BTreeMap<[u8; 16], UpstreamMute>,
 }
 
@@ -74,7 +77,8 @@ pub(crate) struct ForwardedEntry {
     /// The push URLs, each with the time at which it last accepted a request.
     pub(crate) alertmanagers: Vec<(Arc<str>, Option<Timestamp>)>,
     pub(crate) alerts: Vec<ForwardedAlert>,
-    /// The firing alerts that none of them has accepted, because tocsin left them to Prometheus.
+    /// The firing alerts that no Alertmanager of the entry has accepted, because tocsin left it to
+    /// Prometheus to resend them.
     pub(crate) skipped: Vec<(AlertId, Arc<Alert>)>,
 }
 

@@ -2,7 +2,8 @@
 //!
 //! A rule engine repeats a resolve for 15m. A repeat that arrives during a flush keeps the alert's
 //! group alive in Alertmanager, so the group's next page waits for `group_interval`. tocsin must
-//! allow for that before it calls the page overdue. `src/confirm/resends.rs` has the rules.
+//! allow for that before it concludes that Alertmanager has missed the page.
+//! `src/confirm/resends.rs` has the rules.
 
 use std::time::Duration;
 

@@ -24,7 +24,7 @@ use crate::model::{AlertId, FiringFacts, Timestamp};
 pub(in crate::engine) struct Backup {
     /// When each Alertmanager accepted each firing. Empty without `--delivery.confirm`.
     pub(super) acceptances: Acceptances,
-    /// The resolves that were pushed again since startup. Likewise empty.
+    /// The resolves that were pushed again since startup. Also empty without `--delivery.confirm`.
     pub(super) resends: BTreeMap<AlertId, Resends>,
     /// When any Alertmanager last accepted a request. A page gives it as the start of the outage.
     pub(super) last_accepted_at: Option<Timestamp>,
@@ -53,7 +53,8 @@ impl Backup {
             acceptances,
             resends,
             last_accepted_at,
-            // The hook drops its sources, which are rebuilt at their next use.
+            // `backup_on_clock_set_back` drops its index of inhibiting alerts, which is rebuilt at
+            // its next use.
             copied_rules: _,
             awaited,
             missed,

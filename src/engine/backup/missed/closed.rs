@@ -1,9 +1,9 @@
 //! The missed pages that have ended, and that no pager or backup has been told of.
 //!
-//! The engine forgets a firing once its outcome is final, a few minutes after its end. The pager may
-//! stay broken for days, so the check needs the miss for longer. A miss leaves this list when its
-//! `PagesMissed` is delivered. Only the check knows whether the pager has delivered again, so other
-//! misses stay until newer ones displace them.
+//! The engine *closes* a firing and forgets it once its outcome is final, a few minutes after its
+//! end. The pager may stay broken for days, so `tocsin check` needs the miss for longer. A miss
+//! leaves this list when its `PagesMissed` is delivered. Only the check knows whether the pager has
+//! delivered again, so other misses stay until newer ones displace them.
 //!
 //! A *pager* is an integration that wakes a person. `PagesMissed` is tocsin's alert about the pages
 //! that Alertmanager did not deliver.
@@ -26,7 +26,8 @@ const MAX_CLOSED: usize = 100;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Untold {
-    /// The candidates that no local pager has got. Their outcomes are not final.
+    /// The firings that have ended without a confirmed page, and that no pager of tocsin's local
+    /// routes has got. Alertmanager may still deliver them.
     pub(in crate::engine) ended: BTreeSet<FiringKey>,
     /// Oldest first.
     pub(in crate::engine) closed: Vec<ClosedMiss>,
@@ -47,8 +48,9 @@ pub(crate) struct ClosedMiss {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Notice {
-    /// It waits in the receiver's queue, under this time.
+    /// The miss waits in the receiver's queue. Its outcome became final at this time.
     Queued(Timestamp),
+    /// This `PagesMissed` alert reports the miss.
     Raised(AlertId),
 }
 

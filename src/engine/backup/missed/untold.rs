@@ -2,9 +2,10 @@
 //! in every setup.
 //!
 //! Suppose that the pager is broken, and a local route posts the alert to a chat. No one has been
-//! woken, so the heartbeat must stop. Only the backup, or a local integration that
-//! `--delivery.pagers` names, makes up for the page. tocsin reports a missed firing that has ended
-//! with the alert `PagesMissed`.
+//! woken, so the check must fail, which stops tocsin's heartbeat to its dead man's switch. Only the
+//! backup or a *local pager* makes up for the page. That is an integration of tocsin's own routes
+//! that `--delivery.pagers` names. tocsin reports a missed firing that has ended with the alert
+//! `PagesMissed`.
 //!
 //! | A Missed firing | Is left out if |
 //! |---|---|
@@ -13,6 +14,9 @@
 //! | That has ended | Its `PagesMissed` has reached the backup or a local pager, or only waits for the 15m between two such alerts |
 //!
 //! The check also drops a miss once its pager has delivered again, which the engine cannot see.
+//!
+//! A firing is *open* until its outcome is final, a few minutes after its end, and is then
+//! *closed*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -45,7 +49,7 @@ pub(crate) struct UntoldMiss {
 }
 
 impl Engine {
-    /// The module's comment has the rules.
+    /// The missed pages of which no one has been told. The module's comment has the rules.
     pub(crate) fn untold_misses(&self, now: Timestamp) -> Vec<UntoldMiss> {
         let Some(open) = &self.backup.outcomes else { return Vec::new() };
         let untold = &self.backup.missed.untold;
@@ -75,7 +79,8 @@ impl Engine {
         closed.chain(open.take(MAX_OPEN)).collect()
     }
 
-    /// `spaced` has the receivers whose next `PagesMissed` only waits for the minimum interval.
+    /// The untold misses of an open firing. `spaced` has the receivers whose next `PagesMissed`
+    /// only waits for the minimum interval.
     fn of_open(
         &self,
         now: Timestamp,

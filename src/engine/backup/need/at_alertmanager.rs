@@ -5,7 +5,8 @@
 //! acceptance helps no one. So an alert is left to Alertmanager only if one that is up and would
 //! page for it has the alert, or still has time to accept it.
 //!
-//! An alert that is not left to Alertmanager can page the backup.
+//! An alert that is not left to Alertmanager can page the *backup*, the receiver that tocsin
+//! notifies when Alertmanager does not.
 
 use super::decision::Decider;
 use super::overdue::EntryHash;
@@ -43,7 +44,8 @@ impl Decider<'_> {
         }
         needs.add_unaccepted(stored.id, self.now + self.policy.after);
 
-        // The waits of `paged_or_muted` and `direct` must not take this for an unaccepted push.
+        // No push has failed here. The modules `paged_or_muted` and `direct` delay the backup's
+        // page until one does, so they must not count this timer.
         let is_direct = needs.alertmanagers.iter().any(|(to, _)| self.direct.carries(stored, to));
         if self.policy.confirms || is_direct {
             needs.withheld.accepted_by_removed.insert(stored.id);

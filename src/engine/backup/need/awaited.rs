@@ -1,8 +1,9 @@
-//! The events without `endsAt` that may yet need the backup. An *event* is an alert that is not
-//! from a rule engine, such as a cron job's.
+//! The events without `endsAt` that may yet need the backup, which tocsin pages when Alertmanager
+//! does not. An *event* is an alert that is not from a rule engine, such as a cron job's.
 //!
-//! No one resends an event, so it could time out before the backup is due. `event_review` prevents
-//! that, and keeps its progress here.
+//! No one resends an event. One that arrives at 03:00 times out at 03:05, and an undelivered page
+//! may not be overdue until 03:07:30. So `event_review` *reviews* these events every few seconds,
+//! keeps the undelivered ones firing, and stores its progress here.
 //!
 //! Records and snapshots store these types, so the names of their variants are part of the journal
 //! format.

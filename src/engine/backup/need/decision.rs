@@ -1,4 +1,5 @@
-//! Decides whether a firing alert needs the backup.
+//! Decides whether a firing alert needs the *backup*, the receiver that tocsin pages when
+//! Alertmanager does not.
 //!
 //! In an outage, the backup should get the pages that Alertmanager would have sent, and no others.
 //! With `--delivery.pagers`, tocsin knows which those are. Suppose that Alertmanager is down from
@@ -13,6 +14,10 @@
 //!
 //! An alert is *withheld* if Alertmanager lacks it, but a reason keeps it from the backup. It is
 //! *overdue* if Alertmanager has it, and has not delivered it by its deadline.
+//!
+//! tocsin keeps *copies* of the Alertmanagers' configurations and silences, so that it can apply
+//! them in an outage. An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers
+//! that it discovers.
 
 use super::at_alertmanager::AtAlertmanager;
 use super::direct;

@@ -1,5 +1,6 @@
 //! Withholds an alert that Prometheus can still deliver, while tocsin has lost contact with the
-//! Alertmanagers.
+//! Alertmanagers. A *withheld* alert does not page the *backup*, the receiver that tocsin notifies
+//! when Alertmanager does not.
 //!
 //! Prometheus usually sends each alert to the Alertmanagers itself, as well as to tocsin. Such an
 //! alert is *direct*. That tocsin's copy was not accepted then need not mean a lost page:

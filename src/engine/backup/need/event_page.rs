@@ -7,6 +7,10 @@
 //!
 //! Alertmanager may be down, so tocsin plays its flushes through, with copies of its timers and
 //! mutes. The page is *due* once a flush would have found the event unmuted.
+//!
+//! A *pager* is an integration that wakes a person, and the *backup* is the receiver that tocsin
+//! pages when Alertmanager does not. A firing's *facts* are what is recorded of its routes and
+//! deliveries.
 
 use super::awaited::{EventPage, REVIEW_INTERVAL};
 use super::stored_evidence::LastSeen;
@@ -41,7 +45,8 @@ impl Engine {
         let needs_backup =
             self.delivery.needs.as_ref().is_some_and(|it| it.needs_backup(stored.id));
 
-        // The ledger keeps an event until an Alertmanager has had it for that long.
+        // Forwarding's ledger tracks an event until an Alertmanager has had it for its whole
+        // timeout.
         needs_backup
             || self
                 .alerts

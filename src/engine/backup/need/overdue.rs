@@ -1,8 +1,9 @@
 //! The *overdue* alerts: those that an Alertmanager has accepted, and has not delivered by their
 //! deadline.
 //!
-//! The `Confirmer` finds them, and forgets them in a restart. They are stored here, so that the
-//! backup's page does not have to wait for a second deadline.
+//! tocsin pages the *backup*, a second channel, for such an alert. The `Confirmer` finds them in
+//! Alertmanager's notification log, but forgets them when tocsin restarts. They are stored here, so
+//! that the backup's page does not have to wait for a second deadline.
 //!
 //! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers.
 //!

@@ -1,9 +1,10 @@
 //! Withholds an alert for longer in an outage, if Alertmanager had already paged for it or muted
-//! it.
+//! it. A *withheld* alert does not page the *backup*, the receiver that tocsin notifies when
+//! Alertmanager does not.
 //!
-//! Otherwise a restart of 3m would page the backup for every incident that someone is already
-//! working on. The wait must end, though. An Alertmanager that still runs but receives nothing
-//! times the alert out and resolves the incident, and a mute can expire unseen.
+//! Otherwise an Alertmanager's restart of 3m would page the backup for every incident that someone
+//! is already working on. The wait must end, though. An Alertmanager that still runs but receives
+//! nothing times the alert out and resolves the incident, and a mute can expire unseen.
 //!
 //! Suppose that the first push that no Alertmanager accepts is at 03:00, and is valid for 4m. An
 //! alert that was paged needs the backup at 03:04, when that push would have expired. One that was
@@ -28,8 +29,9 @@ impl Decider<'_> {
             return None;
         }
 
-        // Neither wait applies if `--delivery.fallback-on` has taken over, or after a copied mute,
-        // whose end must page at once.
+        // Neither wait applies if `--delivery.fallback-on` has taken over, or after tocsin's copy
+        // of an inhibition rule or time interval has muted the alert. The end of that mute must
+        // page at once.
         let previous = self.needs.withheld.get(stored.id);
         if self.needs.forced_until.is_some() || previous.is_some_and(Withheld::is_copied_mute) {
             return None;

@@ -2,11 +2,14 @@
 //!
 //! An Alertmanager that is up may still reject one alert forever. So each alert has a timer of its
 //! own, and its push is *too old* once no Alertmanager has accepted it for
-//! `--delivery.fallback-after` (2m). An alert that is rejected from 03:00 on is not left to
-//! Alertmanager from 03:02, although other requests succeed. Later pushes do not restart the timer.
+//! `--delivery.fallback-after` (2m). An alert that is rejected from 03:00 on can page the backup
+//! from 03:02, although other requests succeed. Later pushes do not restart the timer.
 //!
 //! The same timer starts without a push if all Alertmanagers that had the alert leave service
 //! discovery, as in a rolling update.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. A *push* is a firing
+//! alert as its sender gave it to tocsin, which forwards it.
 
 use super::state::BackupNeeds;
 use crate::model::{AlertId, Timestamp};

@@ -1,12 +1,13 @@
-//! Decides when a page from an outage is repeated once.
+//! Decides when the backup's page from an outage is repeated once. That repeat is the *reminder*.
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not.
 //!
 //! An Alertmanager that is cut off keeps running. It times its alerts out, and tells the pager that
 //! they have resolved. The on-call engineer would then believe that the problem is over, so the
 //! backup repeats its page after that false resolve.
 //!
-//! Suppose that Alertmanager is cut off at 03:00, and the backup is paged at 03:02. With a validity
-//! of 4m, Alertmanager has timed the alert out by 03:06 at the latest. With a `group_interval` of
-//! 5m, it has sent the resolve by 03:11, and the reminder is due then.
+//! Suppose that Alertmanager is cut off at 03:00, and the backup is paged at 03:02. If each push is
+//! valid for 4m, Alertmanager has timed the alert out by 03:06 at the latest. With a
+//! `group_interval` of 5m, it has sent the resolve by 03:11, and the reminder is due then.
 
 use std::time::Duration;
 

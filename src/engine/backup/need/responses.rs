@@ -1,8 +1,16 @@
 //! Stops the backup's timers when an Alertmanager accepts a request.
 //!
-//! An accepted request shows two things: that this Alertmanager is up, and that it has the
-//! request's alerts. Suppose that the only Alertmanager returns at 03:10, after an outage. Every
-//! alert is decided again at once, and each that it accepts ceases to need the backup.
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. Two timers lead
+//! there, each after `--delivery.fallback-after` (2m): one for an Alertmanager that accepts no
+//! request, and one for a push that no Alertmanager accepts. If they ran on, a working
+//! Alertmanager's alerts would page twice.
+//!
+//! Suppose that the only Alertmanager returns at 03:10, after an outage. tocsin decides again about
+//! every alert at once, and each that the Alertmanager accepts ceases to need the backup.
+//!
+//! The *ledger* records what each Alertmanager has accepted. An alert is *withheld* if a reason
+//! such as a mute keeps it from the backup. An Alertmanager is *non-paging* for an alert if it
+//! would not page for it, so that its acceptance does not count.
 
 use std::time::Duration;
 
@@ -14,8 +22,8 @@ use crate::engine::store::alerts::AlertSlot;
 use crate::model::{AlertId, Change, Destination, Timestamp};
 
 impl Engine {
-    /// An Alertmanager has accepted the latest push of these alerts, or tocsin has kept it from a
-    /// restarted one.
+    /// An Alertmanager has accepted the latest push of these alerts. Or it has restarted, and
+    /// tocsin leaves it to Prometheus to resend them.
     pub(in crate::engine::backup) fn track_accepted(
         &mut self,
         now: Timestamp,
@@ -96,9 +104,9 @@ impl Engine {
     /// nothing. This runs at startup for all resends, and when an Alertmanager returns for those
     /// that were `pushed_before` the startup.
     ///
-    /// Such a resend still counts if its alert needs the backup already. With confirmation, it also
-    /// counts while the Alertmanagers are down, because an alert that was paged reaches the backup
-    /// only through an unaccepted push.
+    /// Such a resend still counts if its alert needs the backup already. With `--delivery.confirm`,
+    /// it also counts while the Alertmanagers are down, because an alert that was paged reaches the
+    /// backup only through an unaccepted push.
     pub(in crate::engine::backup) fn excuse_resends(&mut self, pushed_before: Option<Timestamp>) {
         let policy = self.delivery.plan.as_ref().and_then(|plan| plan.backup.as_ref());
         let confirms = policy.is_some_and(|policy| policy.confirms);

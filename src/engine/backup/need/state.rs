@@ -8,6 +8,10 @@
 //! All timers pause while tocsin itself is down, because no Alertmanager could accept anything from
 //! it then. Suppose that a timer starts at 03:00, and tocsin is down from 03:01 to 03:10. The timer
 //! then runs out at 03:11.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. An alert is *left to
+//! Alertmanager* while one that is up can still deliver it. Otherwise it *needs the backup*, unless
+//! a reason such as a mute keeps it *withheld*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

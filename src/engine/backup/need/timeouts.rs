@@ -13,8 +13,9 @@
 //! downtime of tocsin. Any timeout is confirmed after a day. An *event*, which is an alert that is
 //! not from a rule engine, needs no confirmation unless its sender has shown that it resends.
 //!
-//! A rule that fails, or has a long `for`, is also left out of the pushes. The polled rule engine's
-//! rules show that, so only the daemon confirms its timeouts.
+//! A rule that fails, or has a long `for`, is also left out of the pushes. tocsin *polls* the rule
+//! engine of `--prometheus.url` and can see that in its rules, so only the poll confirms that
+//! engine's timeouts.
 //!
 //! Snapshots store these types, so the order of their fields is part of the journal format.
 
@@ -124,7 +125,8 @@ impl Timeouts {
         if self.confirmed.remove(&stored.id) || change == Some(Change::Firing) {
             self.scan_at = self.scan_at.min(now + absence_needed(stored));
         }
-        // Only the local routes take this push for a late resend, and no scan visits a resolve.
+        // This push is a resolve, but the local routes add a grace to its `endsAt` and still see it
+        // firing. A scan skips resolves, so it would never confirm this end.
         if stored.phase == Change::Resolved && stored.was_pushed_firing(Audience::LocalRoutes) {
             self.confirmed.insert(stored.id);
         }

@@ -7,6 +7,11 @@
 //!
 //! An alert is in one of three states. It is *left to Alertmanager* while one that is up can still
 //! deliver it. Otherwise it *needs the backup*, unless a reason such as a mute keeps it *withheld*.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. The *plan* is the
+//! compiled configuration, and the *ledger* records what each Alertmanager has accepted.
+//! `PagesMissed` is tocsin's own alert about lost pages, which only the backup gets. An alert is
+//! *restored* if it was read from disk at startup, and has not been pushed since.
 
 use super::decision::Decider;
 use super::overdue::{NewOverdue, OverdueChanges};
@@ -35,7 +40,8 @@ impl Engine {
         let needs = self.delivery.needs.get_or_insert_with(|| BackupNeeds::new(now));
         needs.alertmanagers.set_destinations(&self.ledger, now + policy.after);
         if !policy.confirms {
-            // Nothing would keep it up to date.
+            // Without `--delivery.confirm`, nothing reads the Alertmanagers to keep the evidence
+            // current.
             needs.evidence = StoredEvidence::default();
         }
 

@@ -1,5 +1,5 @@
-//! What has become of a firing at the backup. This only records what other modules have decided,
-//! and pages no one.
+//! What has become of a firing at the *backup*, the receiver that tocsin pages when Alertmanager
+//! does not. This only records what other modules have decided, and pages no one.
 //!
 //! That Alertmanager did not page is half of an outcome. The firing is not Missed if the backup has
 //! the page, or if tocsin withheld it for a silence. Suppose that all Alertmanagers die at 10:00,
@@ -12,6 +12,11 @@
 //! | `Failed` | The request has failed, and tocsin retries it |
 //! | `Paged` | The backup has accepted the page. This is final. |
 //! | `Held` | Instead of the first three: the alert is muted or acknowledged |
+//!
+//! A firing's *facts* are what is recorded of its routes and deliveries. Its *outcome*, such as
+//! Paged or Missed, is judged from them. A *pager* is an integration that wakes a person. In a
+//! *lockout*, Prometheus reaches an Alertmanager that tocsin cannot. A *member* is an alert in one
+//! of tocsin's own aggregation groups.
 
 use super::lockout::Lockout;
 use super::members::{has_error, open_incidents};
@@ -32,7 +37,7 @@ impl Engine {
         id: AlertId,
         facts: &FiringFacts,
     ) -> AtBackup {
-        // That stays true if the backup is removed.
+        // A delivered page stays on record, even if a reload removes the backup.
         if matches!(facts.backup, AtBackup::Paged(..)) {
             return facts.backup.clone();
         }

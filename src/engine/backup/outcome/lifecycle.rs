@@ -12,8 +12,9 @@
 //! | The first read from 10:07:30 | `close_firing` | Is counted, and queued for `PagesMissed` if its page was lost |
 //!
 //! The last wait is `group_wait` plus `group_interval`. A firing that every pager has confirmed
-//! skips it. One that is delivered late stays open until its hold has ended. A backup does not wait for
-//! that: it gets `PagesMissed` while the outage lasts.
+//! skips it. One that is delivered late stays open until Alertmanager has had time to flush it. The
+//! backup, which tocsin pages when Alertmanager does not, does not wait for that: it gets
+//! `PagesMissed`, tocsin's alert about lost pages, while the outage lasts.
 //!
 //! A firing's *facts* are what is recorded of its routes and deliveries. Its *outcome*, such as
 //! Paged or Missed, is judged from them. A *round* is one read of the Alertmanagers' notification
@@ -144,7 +145,8 @@ impl Engine {
         let mut facts =
             FiringFacts { phase: FiringPhase::Ended, ..FiringFacts::clone(&firing.facts) };
 
-        // This is the last chance to see a mute or a lockout that explains a missing page.
+        // This is the last chance to see what explains a missing page: a mute, or that only tocsin
+        // is cut off from Alertmanager.
         if matches!(facts.backup, AtBackup::Absent | AtBackup::Idle | AtBackup::Expected(_)) {
             facts.backup = self.backup_while_firing(now, id, &facts);
         }

@@ -4,8 +4,9 @@
 //! that the SMS is delivered, while the voice call is still being retried. The alert has then
 //! reached the backup, but its page is not complete.
 //!
-//! A *local pager* is an integration of the local routes that `--delivery.pagers` names as one that
-//! wakes a person.
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. *Local routes* are a
+//! second route tree, or *root*, which gets every alert. A *local pager* is an integration of the
+//! local routes that `--delivery.pagers` names as one that wakes a person.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -85,8 +85,9 @@ pub(crate) struct OpenFirings {
     /// By push URL: the last poll of Prometheus that showed a delivery to that Alertmanager while
     /// tocsin could not reach it.
     pub(super) locked_out_at: BTreeMap<Arc<str>, Timestamp>,
-    /// The entries that were not sent an ended firing late, because it was muted. The next read puts
-    /// that into its facts.
+    /// After an outage, tocsin sends a firing that has ended meanwhile, unless it was muted. These
+    /// are the mutes, by entry of `alertmanagers`. The next round puts them into the firing's
+    /// facts.
     pub(in crate::engine::backup) muted_at: BTreeMap<FiringKey, BTreeMap<[u8; 16], UpstreamMute>>,
     /// The summaries that a resolve has overwritten, as a job's success does. Snapshots lack them.
     pub(in crate::engine::backup) summaries: BTreeMap<FiringKey, Box<str>>,
@@ -132,7 +133,8 @@ impl OpenFirings {
         facts
     }
 
-    /// Returns true if a view would show the change. The firings of a storm change alike.
+    /// Returns true if a view would show the change. The last result is cached, because the firings
+    /// of a storm change alike.
     pub(super) fn reads_differently(
         &mut self,
         old: &Arc<FiringFacts>,

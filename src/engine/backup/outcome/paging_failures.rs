@@ -1,9 +1,10 @@
 //! Finds the firing alerts for which paging does not work at present. `tocsin check` reports them.
 //!
-//! A page that is merely late is no failure, because Alertmanager may be waiting for `group_interval`.
-//! Paging has failed for an alert if it needs the backup, if its page is certainly lost, or if its
-//! pager is failing. A *pager* is an integration that wakes a person. Without a backup, it is enough
-//! that a pager of the local routes has the alert.
+//! A page that is merely late is no failure, because Alertmanager may be waiting for
+//! `group_interval`. Paging has failed for an alert if it needs the backup, which tocsin pages when
+//! Alertmanager does not, if its page is certainly lost, or if its pager is failing. A *pager* is
+//! an integration that wakes a person. Without a backup, it is enough that a pager of the local
+//! routes has the alert.
 
 use std::sync::Arc;
 
@@ -16,7 +17,8 @@ use crate::model::{
 };
 
 impl Engine {
-    /// Each such alert, with what is known of its page. Without `--delivery.confirm`, that is only the backup's side.
+    /// The alerts for which paging has failed, each with its facts: what is recorded of its routes
+    /// and deliveries. Without `--delivery.confirm`, they cover only the backup.
     #[must_use]
     pub fn paging_failures(&self, now: Timestamp) -> Vec<(Arc<Alert>, Arc<FiringFacts>)> {
         let mut paging_failures = Vec::new();

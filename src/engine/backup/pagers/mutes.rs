@@ -11,6 +11,10 @@
 //! The copy can miss a mute, which costs a needless page. Silences are copied every 10s, and
 //! inhibitions are seen about once a minute. In an outage, tocsin sees neither a new silence at an
 //! Alertmanager nor a source that was not pushed to tocsin.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. A *pager* is an
+//! integration that wakes a person. An *entry* is one item of `alerting.alertmanagers`, and a
+//! *plan* is one of its compiled configurations.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! The Alertmanagers' routes and mutes, as the engine applies them with `--delivery.pagers`.
 //!
-//! In an outage, tocsin cannot ask Alertmanager whether an alert pages or is muted. It answers both
-//! from its copies of Alertmanager's configuration.
+//! In an outage, tocsin cannot ask Alertmanager whether an alert pages or is muted. It would then
+//! wake someone for every warning. So it answers both questions from its copies of Alertmanager's
+//! configuration.
 //!
 //! Inhibition needs an index of the alerts that can inhibit others, the *sources*. That index is
 //! built at its first use, so that it costs no memory and no time per push while all is well.

@@ -4,6 +4,9 @@
 //! Alertmanagers die at 10:00, just before an alert fires, the backup would be paged at 10:02,
 //! where a working Alertmanager might never page. With the route's timers, tocsin waits until
 //! 10:10.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. A *pager* is an
+//! integration that wakes a person.
 
 use std::time::Duration;
 
