@@ -6,6 +6,10 @@
 //!
 //! A *tick* is the time at which a group is due to flush. An alert is *restored* if it was read
 //! from disk at startup, and has not been pushed since.
+//!
+//! An *orphan* is an alert that a reload has routed elsewhere, and that stays in this group until
+//! its resolve is sent. An alert's firing or resolve is *pending* for an integration until it is
+//! delivered, muted or superseded.
 
 use std::sync::Arc;
 

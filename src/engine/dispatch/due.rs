@@ -6,6 +6,9 @@
 //!
 //! *Local delivery* is the built-in Alertmanager. A *tick* is the time at which one of its groups
 //! is due to flush.
+//!
+//! A group's *serial* is the number of its creation, by which the journal identifies it. The
+//! *scheduler* decides when each notification request may start.
 
 use super::flush::Phase;
 use super::group::AggregationGroup;

@@ -77,7 +77,8 @@ impl Flush {
             && self.runs.iter().all(IntegrationRun::succeeded)
     }
 
-    /// The tickets that the next flush takes over.
+    /// The tickets of the runs that have not succeeded. The next flush takes them over, so that a
+    /// page keeps its place in the queue.
     pub(super) fn tickets(&self) -> Box<[(IntegrationId, Ticket)]> {
         let ticket = |run: &IntegrationRun| {
             let mut ticket = run.ticket.clone();
@@ -104,8 +105,8 @@ impl Flush {
 pub(crate) struct IntegrationRun {
     pub(crate) integration: IntegrationId,
     pub(crate) send_resolved: bool,
-    /// The integration's bit in the group's sets. Meaningless once a reload has removed the
-    /// integration.
+    /// The integration's index in its receiver, and so its bit in each `IntegrationSet`.
+    /// Meaningless once a reload has removed the integration.
     pub(crate) bit: u8,
     pub(crate) state: RunState,
     pub(crate) reason: NotificationReason,
@@ -125,7 +126,7 @@ pub(crate) struct IntegrationRun {
     /// Journals before version 5 lack this field and the next.
     #[serde(default)]
     pub(crate) ticket: Ticket,
-    /// Whether the scheduler may abandon the request in flight.
+    /// Whether the scheduler may cancel and retry the request in flight, if it seems to hang.
     #[serde(default)]
     pub(crate) is_watched: bool,
 }

@@ -7,6 +7,11 @@
 //! *unconfirmed* if it got no response. An alert is *restored* if it was read from disk at startup,
 //! and has not been pushed since. The *backup* is the receiver that tocsin pages when Alertmanager
 //! does not.
+//!
+//! A *member* is an alert in the group. An *orphan* is a member that a reload has routed elsewhere,
+//! and that stays until its resolve is sent. A *run* is one flush's notification to one
+//! integration, and its *ticket* is its place in that integration's queue. The *balance* counts
+//! each change until it has an outcome.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -40,7 +45,7 @@ pub(crate) enum GroupKind {
     Routed,
     /// A route leads to it, and its key has the backup's label.
     Backup,
-    /// It belongs to a derived route. Alerts join it when they escalate.
+    /// It belongs to an escalation rule. Alerts join it when they escalate.
     Escalation,
 }
 
@@ -92,7 +97,8 @@ pub struct AggregationGroup {
     /// flush.
     pub(crate) next_flush: Option<Timestamp>,
     pub(crate) flush: Option<Box<Flush>>,
-    /// `None` unless an escalation clock is running.
+    /// How long each alert has gone unanswered, for the escalation rules. `None` unless a clock is
+    /// running.
     pub(crate) clocks: Option<Box<Clocks>>,
 }
 
@@ -105,7 +111,7 @@ impl AggregationGroup {
         }
     }
 
-    /// An escalation has the role of its source.
+    /// An escalation's group has the role of the group that its alerts come from.
     pub(crate) fn role(&self) -> &Role {
         &self.options.role
     }
@@ -305,7 +311,8 @@ impl AggregationGroup {
             self.member(alert.id).is_some_and(|member| {
                 let unchanged =
                     member.alert.updated_at == alert.alert.updated_at && member.pending.is_empty();
-                // A restored alert that returns must find its clock and its acknowledgement.
+                // A restored alert may be pushed again, and must then still have its escalation
+                // clock and its acknowledgement.
                 let is_awaited = || {
                     self.has_clock(alert.id)
                         || member.firing.is_acknowledged(alert.id, silences, now)

@@ -6,6 +6,10 @@
 //!
 //! A *root* is the route tree of one file: the `alertmanager.yml`, or the local routes. An alert is
 //! *restored* if it was read from disk at startup, and has not been pushed since.
+//!
+//! A *slot* is the index of an alert in the store, or of a group in the dispatcher. A *change* is
+//! an alert that starts to fire or resolves. The *backup* is the receiver that tocsin pages when
+//! Alertmanager does not.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -129,7 +133,7 @@ impl LocalDelivery {
         roots.flat_map(|root| self.slots_in(*root, labels)).collect()
     }
 
-    /// Those of one root.
+    /// The existing groups that `labels` are routed to in one root.
     pub(in crate::engine) fn slots_in(&self, root: Root, labels: &LabelSet) -> Vec<GroupSlot> {
         let Some(plan) = &self.plan else { return Vec::new() };
         let routes = plan
@@ -271,8 +275,9 @@ impl LocalDelivery {
         }
     }
 
-    /// Returns true if an old alert's inhibitor may be about to arrive: the store is still filling
-    /// after a startup, or the backup follows Alertmanager's inhibition rules.
+    /// Returns true if an old alert's inhibitor may be about to arrive, so that its new group must
+    /// not flush at once. Either the store is still filling after a startup, or the group applies
+    /// copies of Alertmanager's inhibition rules (`--delivery.pagers`).
     fn awaits_sources(&self, group: &AggregationGroup, now: Timestamp) -> bool {
         now < self.filled_at || (!group.role().is_local() && self.follows_pagers())
     }

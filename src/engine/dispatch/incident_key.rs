@@ -1,4 +1,5 @@
-//! Gives the incidents of local routes their own group keys.
+//! Gives the incidents of local routes their own group keys. A *local route* is one on which tocsin
+//! notifies a receiver itself, beside the Alertmanagers.
 //!
 //! Services identify an incident by the group key. Suppose that two hosts group by `alertname`, and
 //! both page for `DiskFull`. With Alertmanager's key, the first host's resolve would close the
@@ -11,7 +12,8 @@ use super::local_delivery::LocalDelivery;
 use super::member::GroupMember;
 
 impl LocalDelivery {
-    /// Gives a group the key for the plan's name, unless a receiver may know it under its old key.
+    /// Gives a group the key for the configured name, unless a receiver may know it under its old
+    /// key.
     pub(super) fn update_key(&mut self, slot: GroupSlot) {
         let (Some(plan), Some(group)) = (&self.plan, self.dispatcher.group_mut(slot)) else {
             return;

@@ -26,7 +26,8 @@ impl LocalDelivery {
             DeliveryInput::SilenceGone(id) => self.forget_silence(&id, now),
             DeliveryInput::SilenceOwners(owners) => self.silences.set_owners(owners),
             DeliveryInput::SilenceNote(note) => self.silences.note(note),
-            // The engine has applied it, because it needs the store.
+            // `Engine::apply_to_store` has applied these already, because they need the alert
+            // store.
             DeliveryInput::Overdue(_)
             | DeliveryInput::Evidence(_)
             | DeliveryInput::FailingPagers(_) => self.needs.is_some(),

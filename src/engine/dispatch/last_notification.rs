@@ -60,6 +60,8 @@ impl LastNotification {
         self.by_peer.is_some_and(|notified_at| notified_at > time)
     }
 
+    /// Returns true if the alert fires, the entry lacks it, and no peer has notified the group
+    /// since its last push.
     pub(super) fn needs_first_notification(
         &self,
         alert: &Alert,

@@ -48,16 +48,20 @@ pub struct LocalDelivery {
     pub(in crate::engine) firings: Firings,
     /// Which alerts need the backup, and so pass the pipeline. `None` if there is no backup.
     pub(in crate::engine) needs: Option<BackupNeeds>,
-    /// Which alerts that timed out have really ended. `None` without a backup or local routes.
+    /// Which alerts that timed out have really ended. Only a backup or local routes wait for that
+    /// before they resolve.
     pub(in crate::engine) timeouts: Timeouts,
-    /// Where the polled Prometheus sends alerts itself. Only the backup writes it.
+    /// Where the Prometheus of `--prometheus.url` sends alerts itself. Only the backup writes it.
     pub(in crate::engine) direct: DirectPath,
     pub(in crate::engine) balance: Balance,
     pub(in crate::engine) counts: PipelineCounts,
     pub(in crate::engine) outbox: Outbox,
+    /// Keeps the alerts from disk firing after a startup, until their senders have had time to
+    /// resend them.
     pub(in crate::engine) grace: RestartGrace,
     pub(in crate::engine) extensions: Extensions,
-    /// After a startup without restored alerts, inhibitors may be missing until this time.
+    /// After a startup without firing alerts on disk, inhibiting alerts may be missing until this
+    /// time.
     pub(in crate::engine) filled_at: Timestamp,
     /// When expired silences and log entries are next removed.
     pub(in crate::engine) maintenance_at: Option<Timestamp>,
@@ -99,7 +103,8 @@ impl LocalDelivery {
         &self.nflog
     }
 
-    /// The total balance of all integrations.
+    /// How many of the alerts' changes are pending, and how the others ended, over all
+    /// integrations.
     #[must_use]
     pub fn balance(&self) -> &Balance {
         &self.balance

@@ -3,6 +3,9 @@
 //! As in Alertmanager, it runs every `--data.maintenance-interval`. A notification log entry is the
 //! only evidence that an incident is open, so two kinds outlast their expiry: all entries just
 //! after a startup, and those of the backup's open incidents.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. An alert is
+//! *restored* if it was read from disk at startup, and has not been pushed since.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -35,7 +35,8 @@ pub(crate) struct GroupMember {
     pub(crate) firing: GroupFiring,
     /// Whether a reload has routed the alert away from this group.
     pub(crate) orphaned: bool,
-    /// Only known, and only needed, while the alert is restored.
+    /// How long the alert may fire beyond its `endsAt` after a restart. Only known, and only
+    /// needed, while the alert is restored.
     pub(crate) extension: Extension,
     pub(crate) state: AlertState,
     /// The `MutedBy::key` of the last flush, so that only changes are reported. 0 if it was not
@@ -80,7 +81,8 @@ impl GroupMember {
         self.is_event() && self.alert.is_resolved_at(self.alert.updated_at)
     }
 
-    /// The integrations that must be told about a change. An orphan is only ever sent as resolved.
+    /// The integrations that must be told about a change. An orphaned alert is only ever sent as
+    /// resolved.
     pub(super) fn recipients(&self, change: Change, all: IntegrationSet) -> IntegrationSet {
         match (self.orphaned, change) {
             (false, _) => all,

@@ -53,8 +53,8 @@ pub struct Nflog {
     /// By group key. If an integration has two entries, the later one applies.
     entries: HashMap<Arc<str>, Vec<(IntegrationId, LogEntry)>, RandomState>,
     count: usize,
-    /// The alerts that entries of derived groups have listed as firing since the last cleanup. It
-    /// saves a source group one lookup per rule at each flush.
+    /// The alerts that entries of derived groups have listed as firing since the last cleanup. With
+    /// it, a flush need not look up each escalation rule's entry.
     escalated: HashSet<u64>,
     /// The memory that counts against `MAX_RESOLVED_BYTES`.
     resolved_bytes: usize,
@@ -133,8 +133,9 @@ impl Nflog {
         Some(entry)
     }
 
-    /// Merges an entry from a peer or a file. The later timestamp wins. Expired entries and version
-    /// 2's estimates are ignored. Returns true if the log changed.
+    /// Merges an entry from a peer or a file. The later timestamp wins. Expired entries are
+    /// ignored, and so are the estimates of Alertmanager's notifications that journal version 2
+    /// stored. Returns true if the log changed.
     pub fn merge(&mut self, key: LogKey, entry: LogEntry, now: Timestamp) -> bool {
         let old = self.get(&key.group_key, &key.integration);
         if entry.expires_at < now

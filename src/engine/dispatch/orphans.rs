@@ -1,6 +1,9 @@
 //! Orphans: alerts that stay in a group after a reload has routed them elsewhere, so that the
 //! incident under the old group key is resolved.
 //!
+//! Suppose that an alert pages `team-a` at 03:00, and a reload routes it to `team-b` at 03:10. If
+//! it simply left its old group, `team-a` would never get a resolve.
+//!
 //! - An alert becomes an orphan only if an integration may know it as firing.
 //! - Orphans cause no notifications and appear in none, until all of the group's orphans have been
 //!   resolved for a `group_interval`. The integrations that were sent them then get a resolve.
@@ -79,8 +82,8 @@ impl LocalDelivery {
             let is_notified = |member: &GroupMember| {
                 member.is_known() || !self.is_left_to_alertmanager(member.id)
             };
-            // The Alertmanagers share a key that has no backup label, so any firing alert may be
-            // in it.
+            // A real Alertmanager may use the same key, unless the group belongs to tocsin's
+            // backup. Any firing alert may then be in the incident.
             let is_shared = !group.role().is_backup();
             groups
                 .filter(|other| is_shared || other.key == group.key)

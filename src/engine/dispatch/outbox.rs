@@ -3,6 +3,10 @@
 //! The engine does no I/O. It queues each request, gossip message and report here, and the caller
 //! performs them once the journal has the input that caused them. A response names only its
 //! `DeliveryId`, and this module finds the group for it.
+//!
+//! A *run* is one flush's notification to one integration. In *shadow mode*, tocsin *withholds*
+//! each request and only records it. A *root* is a route tree: that of the local routes, or that of
+//! the *backup*, which tocsin pages when Alertmanager does not.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -109,8 +113,9 @@ impl Outbox {
     /// Returns true if the integration may start another request. Each root has an equal share of the
     /// limit, so that a local storm cannot delay the backup.
     ///
-    /// An integration may hold as many as remain for the others. Its first request is allowed up to
-    /// twice the limit, so that hanging integrations do not block a working one.
+    /// An integration may have as many requests in flight as remain for the others. Its first
+    /// request is allowed up to twice the limit, so that hanging integrations do not block a
+    /// working one.
     pub(crate) fn has_capacity(&self, integration: &IntegrationId, plan: &Plan) -> bool {
         let (mut limit, mut in_flight) = (plan.options().max_requests, self.in_flight.len());
         if plan.roots().len() > 1 {

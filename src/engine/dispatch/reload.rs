@@ -1,4 +1,7 @@
-//! Applies a new plan to the existing groups.
+//! Applies a reloaded configuration to the existing groups.
+//!
+//! Alertmanager rebuilds all its groups at a reload. An alert that is then routed elsewhere never
+//! resolves at its old receiver. tocsin keeps its groups instead.
 //!
 //! A group survives a reload if its route key, receiver, backup name and group labels stay the
 //! same. Routes that share all of these are paired up by their order. A surviving group keeps its
@@ -6,12 +9,13 @@
 //!
 //! If the matchers have changed, all alerts are routed again. They leave the groups that their
 //! routes no longer lead to. If an integration that still exists was sent an alert as firing, or is
-//! being sent it, the alert stays as an orphan until its resolve is sent. That way no incident is
+//! being sent it, the alert stays as an *orphan* until its resolve is sent. That way no incident is
 //! left open.
 //!
 //! The *plan* is the compiled configuration. A *root* is the route tree of one file: the
 //! `alertmanager.yml`, or the local routes. An alert is *restored* if it was read from disk at
 //! startup, and has not been pushed since. A group is *held* while its receiver's file is invalid.
+//! The *backup name* is in the keys of the groups that page when Alertmanager does not.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;

@@ -3,7 +3,8 @@
 //! What tocsin remembers is not news. Suppose that it is down from 03:00 to 03:10. Every alert's
 //! `endsAt` has passed by then, and every group's tick is overdue. To flush them at once would
 //! resolve alerts that still fire. So a group with nothing pending waits for its next push, or for
-//! the end of the grace period (`store::restart_grace`).
+//! the end of the *grace period*, within which the rule engines resend their alerts
+//! (`store::restart_grace`).
 //!
 //! A *tick* is the time at which a group is due to flush. A *clock gap* is a time in which the
 //! process was suspended. An alert is *restored* if it was read from disk at startup, and has not
@@ -36,8 +37,8 @@ impl LocalDelivery {
         cluster: Cluster,
     ) {
         self.cluster = cluster;
-        // No timer fires at a startup, so a run that was killed at once seems to have ended before it
-        // began. The downtime before that run would count twice.
+        // No timer fires at a startup, so a process that was killed at once seems to have stopped
+        // before it started. The downtime before that process would count twice.
         let stopped_at = stopped_at.max(self.grace.started_at);
         self.begin_grace(stopped_at, now);
 

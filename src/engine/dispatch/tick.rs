@@ -1,4 +1,5 @@
-//! Starts a group's flush at its *tick*, passes inputs to the flush, and cleans up when it ends.
+//! Starts a group's flush, passes inputs to the flush, and cleans up when it ends. A *tick* is the
+//! time at which a group is due to flush.
 //!
 //! Alertmanager runs each flush in a goroutine, which blocks while it waits. The engine cannot
 //! block, so a flush is data: it is stored in its group, and taken out for each input, such as a
@@ -7,6 +8,10 @@
 //! A group runs one flush at a time, or an older state could overtake a newer one. Suppose that the
 //! flush from 03:00 is still retrying at the tick of 03:05. That tick is skipped, and the next
 //! flush starts as soon as the running one ends.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. An *orphan* is an
+//! alert that a reload has routed elsewhere, and that stays in its group until its resolve is sent.
+//! An alert is *restored* if it was read from disk at startup, and has not been pushed since.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -1,7 +1,9 @@
 //! Keeps a group's undelivered resolve from delaying its next page.
 //!
-//! A delivered resolve removes the group, so the next alert is notified after `group_wait`. One that
-//! waits keeps the group, whose next alert would wait for `group_interval` and might end unpaged.
+//! A delivered resolve removes the group, so the next alert is notified after `group_wait`. A
+//! resolve that still waits keeps the group alive. Suppose that the resolve from 03:00 is stuck
+//! behind a rate limit, and another alert fires at 03:01. That alert would wait for
+//! `group_interval`, until 03:05, and might end unpaged.
 
 use super::flush::{IntegrationRun, RunState};
 use super::group::{AggregationGroup, GroupSlot};
@@ -10,9 +12,9 @@ use super::pipeline::driver::FlushInput;
 use crate::model::{NotificationReason, Timestamp};
 
 impl LocalDelivery {
-    /// Handles an alert that has started to fire in a group, or has come to need the backup. If the
-    /// group's resolve is undelivered, it ranks as a new page, and the group flushes after
-    /// `group_wait`.
+    /// Handles an alert that has started to fire in a group, or that tocsin must page in
+    /// Alertmanager's place from now on. If the group's resolve is undelivered, the resolve is
+    /// queued like a new page, and the group flushes after `group_wait`.
     pub(super) fn hurry_resolve(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(slot) else { return };
         let due = now + group.options.group_wait;
@@ -30,9 +32,9 @@ impl LocalDelivery {
         });
     }
 
-    /// Handles a tick during a flush. A resolve gives way to the alerts that have fired since, and
-    /// the next flush lists its alerts. That flush still waits for a request in flight, so that the
-    /// resolve never follows the page.
+    /// Handles a flush that comes due while another is running. A resolve gives way to the alerts
+    /// that have fired since, and the next flush lists its alerts. That flush still waits for a
+    /// request in flight, so that the resolve never follows the page.
     pub(super) fn drop_waiting_resolve(&mut self, slot: GroupSlot, now: Timestamp) {
         let Some(group) = self.dispatcher.group(slot) else { return };
         let mut members = group.members.iter().filter(|member| !member.orphaned);

@@ -6,6 +6,9 @@
 //! Until `engine::backup::need::timeouts` confirms that the alert has ended, it is *held*: it
 //! counts as firing for the integrations that were sent it, and for no others. It causes no repeats
 //! or escalations. Everywhere else, including inhibition, it has ended.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not, and a *local route*
+//! gets every alert. A *member* is an alert in a group, and a *batch* has the alerts of one flush.
 
 use std::sync::Arc;
 
@@ -84,7 +87,8 @@ impl LocalDelivery {
                 alert.restored = false;
                 alert.firing_for = member.known_to();
                 alert.resolved_for = IntegrationSet::EMPTY;
-                // The next sweep would do this, but too late for this flush.
+                // A held alert does not need the backup. The store's next sweep would note that,
+                // but too late for this flush.
                 let needs = self.needs.iter_mut().filter(|_| !group.role().is_local());
                 needs.for_each(|needs| needs.set_resolved(alert.id));
             }

@@ -1,10 +1,11 @@
-//! Flushes a group early when one of its alerts comes to need the backup.
+//! Flushes a group early when one of its alerts comes to need the *backup*, the receiver that
+//! tocsin pages when Alertmanager does not.
 //!
-//! An alert is in its group from its arrival, and the group's flushes send nothing while the alert
-//! is left to Alertmanager. Suppose that it fires at 03:00, and the group first flushes at
-//! 03:00:30. If the alert needs the backup from 03:02, the page would wait for `group_interval`,
-//! until 03:05:30. So the group flushes at 03:02, unless it has notified within the last
-//! `group_interval`.
+//! An alert is in tocsin's own group from its arrival, and the group's flushes send nothing while
+//! Alertmanager can still deliver the alert. Suppose that the alert fires at 03:00, and the group
+//! first flushes at 03:00:30. If the alert needs the backup from 03:02, the page would wait for
+//! `group_interval`, until 03:05:30. So the group flushes at 03:02, unless it has notified within
+//! the last `group_interval`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -5,6 +5,9 @@
 //! *derived group*, which notifies the rule's receiver. Here, an alert is due while it is
 //! acknowledged, and due again with each new acknowledgement. The derived group never repeats, and
 //! resolves like any other.
+//!
+//! An *acknowledgement* is stored as a silence, but only stops an alert's repeats and escalations.
+//! A *clock* measures how long an alert has gone unacknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,7 +25,7 @@ use crate::model::{AlertId, EscalateWhen, Silence, Timestamp, printable_line};
 
 /// One action can post an acknowledgement per alert. The delay lets one notification cover them.
 const ANNOUNCE_DELAY: Duration = Duration::from_secs(1);
-/// The authors must leave room in a title.
+/// Limits the list of authors, so that a notification's title has room for the alert too.
 const MAX_AUTHORS_CHARS: usize = 80;
 
 impl LocalDelivery {

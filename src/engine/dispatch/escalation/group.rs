@@ -2,7 +2,8 @@
 //!
 //! An escalation rule copies the alerts that are due from their own group, the *source group*, to a
 //! *derived group*, which notifies the rule's receiver. The source group has a *clock* for each
-//! alert, which measures how long that has gone unanswered.
+//! alert, which measures how long the alert has gone unanswered. With `after: 15m`, an alert that
+//! is paged at 03:00 is due at 03:15.
 
 use std::collections::HashSet;
 
@@ -17,7 +18,7 @@ impl AggregationGroup {
         self.clocks.as_ref()?.check_at
     }
 
-    /// Returns true if it is derived from a rule with `when: acknowledged`.
+    /// Returns true if the group is derived from a rule with `when: acknowledged`.
     pub(crate) fn announces_acknowledgements(&self) -> bool {
         self.options.escalation.as_ref().is_some_and(|rule| rule.when == EscalateWhen::Acknowledged)
     }

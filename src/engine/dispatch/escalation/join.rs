@@ -5,6 +5,9 @@
 //! the same labels and notifies `lead`. That group belongs to a *derived route*: a hidden copy of
 //! the source group's route, with the rule's receiver.
 //!
+//! In a cluster, a peer may have escalated first. tocsin then *adopts* the alerts that the peer's
+//! notification log entry lists, so that it can send their resolve if that peer is gone.
+//!
 //! Mutes and acknowledgements are left to the derived group's flush. Looking them up here would
 //! bypass the limit on the time spent matching silences.
 
@@ -22,7 +25,8 @@ use crate::engine::routing::route::Route;
 use crate::model::{AlertId, Change, EscalateWhen, Timestamp};
 
 impl LocalDelivery {
-    /// Follows the muting stages of any group, which update its clocks, and its first attempts.
+    /// Call this when a flush has run its muting stages, which update the group's clocks, and again
+    /// when it starts its first requests.
     pub(in crate::engine::dispatch) fn escalate_after_flush(
         &mut self,
         source: GroupSlot,
@@ -45,7 +49,7 @@ impl LocalDelivery {
         let Some(group) = self.dispatcher.group(source) else { return };
         let Some(clocks) = &group.clocks else { return };
 
-        // These two rule out most rules without a pass over the alerts.
+        // `oldest` and `is_delivered` rule out most rules without a pass over the alerts for each.
         let oldest = clocks.started.iter().map(|(_, started)| *started).min().unwrap_or(now);
         let all = group.receiver.all();
         let is_delivered = group.members.iter().all(|member| member.has_paged(all));
@@ -210,7 +214,8 @@ impl LocalDelivery {
             if at > now {
                 next = next.into_iter().chain([at]).min();
             } else if group.was_attempted(member) && !member.alert.is_resolved_at(now) {
-                // As for any first notification, a restored alert's own `endsAt` counts.
+                // As for any first notification, an alert that was read from disk at startup counts
+                // only until its own `endsAt`.
                 due.push(member.id);
             }
         }

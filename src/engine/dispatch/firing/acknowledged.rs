@@ -4,8 +4,11 @@
 //! starts. If one lasts from 03:05 to 04:00, its matchers alone would also claim a firing that
 //! begins at 03:30.
 //!
-//! This uses the cached matches, so a new acknowledgement is reported when the comparisons in the
-//! background are done.
+//! tocsin compares new silences with the alerts in the background, and caches the matches. This
+//! module reads that cache, so a new acknowledgement is reported when those comparisons are done.
+//!
+//! A *firing* lasts from when an alert starts to fire until it resolves. The *history* is the
+//! database behind `tocsin explain`.
 
 use std::sync::Arc;
 
@@ -52,7 +55,8 @@ impl Outbox {
         grace: RestartGrace,
         now: Timestamp,
     ) {
-        // A discarded report must not count as made.
+        // A replay discards the reports that the history already has. Such a report must not be
+        // remembered as made.
         if member.orphaned || now <= self.reports.after {
             return;
         }

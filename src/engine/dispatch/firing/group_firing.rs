@@ -20,7 +20,8 @@ pub(crate) struct GroupFiring {
     /// When the firing's page became due: after the previous firing, or at the end of an
     /// acknowledgement. Only a later notification counts as that page.
     pub(crate) due_since: Timestamp,
-    /// The last flush that found the alert muted, resolved or left to Alertmanager.
+    /// The last flush that found the alert muted or resolved, or that left its page to the real
+    /// Alertmanager.
     pub(crate) paused_at: Timestamp,
     /// The integrations that have accepted that page, from this instance or a peer.
     pub(crate) delivered: IntegrationSet,
@@ -40,7 +41,8 @@ impl GroupFiring {
         }
     }
 
-    /// The firing as an escalation's receiver sees it, whose page is also due after a pause.
+    /// The firing as an escalation rule's receiver sees it. That receiver's page becomes due again
+    /// after `paused_at` too.
     pub(crate) fn escalated(self) -> Self {
         Self {
             began_at: self.began_at,
@@ -49,8 +51,8 @@ impl GroupFiring {
         }
     }
 
-    /// Returns true if the page has reached an integration, which its log shows as notified of the
-    /// alert at `notified_at`.
+    /// Returns true if the page has reached an integration, whose log entry shows the alert as
+    /// notified at `notified_at`. `bit` is the integration's index in its receiver.
     pub(crate) fn is_delivered(&self, bit: u8, notified_at: Timestamp) -> bool {
         self.delivered.contains(bit) || notified_at > self.due_since
     }

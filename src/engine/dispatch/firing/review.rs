@@ -1,8 +1,9 @@
 //! Brings a firing up to date with what peers have logged and what users have acknowledged.
 //!
-//! Two times decide whether a firing is paged: `began_at`, because an acknowledgement applies only
-//! to a firing that had begun, and `due_since`, because only a later notification counts as its
-//! page. This instance's own pushes are not enough to set either.
+//! A *firing* lasts from when an alert starts to fire until it resolves. Two times decide whether
+//! it is paged: `began_at`, because an acknowledgement applies only to a firing that had begun, and
+//! `due_since`, because only a later notification counts as its page. This instance's own pushes
+//! are not enough to set either.
 //!
 //! Suppose that an alert pages at 03:00, and is acknowledged at 03:05 until 04:00. A new peer that
 //! first receives the alert at 03:30 would take it for a new firing and page again, so `began_at`
@@ -20,12 +21,13 @@ use crate::engine::routing::plan::Plan;
 use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{AlertId, Silence, Timestamp};
 
-/// An acknowledgement that is removed this soon was a slip. The web UI offers Undo for 8s, and both
-/// writes can be slow.
+/// An acknowledgement that is removed this soon was a mistake, and its end causes no new page. The
+/// web UI offers Undo for 8s, and both writes can be slow.
 const UNDO_TIME: Duration = Duration::from_secs(30);
 
 impl Firings {
-    /// The firing of a member of a routed group, as a flush at `now` finds it.
+    /// A member's firing, as a flush at `now` finds it. In an escalation rule's group, it is
+    /// returned unchanged.
     pub(in crate::engine) fn review(
         &self,
         group: &AggregationGroup,

@@ -55,7 +55,8 @@ impl FlushContext<'_> {
         self.plan.root_of(self.group.role())
     }
 
-    /// Has the outcomes reviewed that this flush of a backup can change.
+    /// Marks the alerts whose state at the backup this flush can change, so that the engine updates
+    /// what it records of their pages.
     pub(super) fn touch(&mut self, batch: &FlushBatch) {
         let Some(needs) = self.needs else { return };
         let is_sent = |alert: &FlushAlert| {
@@ -75,8 +76,8 @@ impl FlushContext<'_> {
         self.due.is_some_and(|due| due.binary_search(&id).is_err())
     }
 
-    /// A derived group leaves the lookup to `due`. Its due alerts are acknowledged only if that is
-    /// what its rule asks for.
+    /// Returns true if a user has acknowledged the alert's firing. A derived group needs no lookup:
+    /// its due alerts are acknowledged only if its rule has `when: acknowledged`.
     pub(super) fn is_acknowledged(&self, id: AlertId) -> bool {
         if self.due.is_some() {
             return self.group.announces_acknowledgements();
@@ -110,7 +111,8 @@ impl FlushContext<'_> {
         firing.peek().is_some() && firing.all(|alert| self.is_quiet(alert.id))
     }
 
-    /// See [`Receipts::awaited`].
+    /// The alerts that the integration knows as firing, and that this flush lacks. See
+    /// [`Receipts::awaited`].
     pub(super) fn awaited(&self, integration: &IntegrationId, batch: &FlushBatch) -> Vec<u64> {
         let entry = self.nflog.get(&self.group.key, integration);
         Receipts::awaited(entry, batch, self.group, self.firings, self.now < self.grace.ends_at())

@@ -3,6 +3,9 @@
 //! A page can be late because it waited for the cluster, for a peer or for its turn. Afterwards,
 //! the times alone do not show which. So the flush reports the reason as it decides, and `tocsin
 //! explain` need not guess.
+//!
+//! A *run* is one flush's notification to one integration, and `bit` is that integration's index in
+//! its receiver. Its *receipts* say what the integration has already been sent.
 
 use super::context::FlushContext;
 use crate::engine::decision::{DecisionReason, FiringDecision};
@@ -54,7 +57,8 @@ pub(super) fn report_pending(
     }
 }
 
-/// Reports what the notification's own reason does not say about its alerts.
+/// Reports why each alert is sent, where the notification's own reason does not show that, as after
+/// an acknowledgement has ended.
 pub(super) fn report_sent(
     run: &IntegrationRun,
     batch: &FlushBatch,

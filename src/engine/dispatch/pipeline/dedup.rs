@@ -6,6 +6,9 @@
 //!
 //! An alert is *restored* if it was read from disk at startup, and has not been pushed since. An
 //! alert is *quiet* if it causes no repeats, for example because it is acknowledged.
+//!
+//! An alert is `Due` if the integration lacks its state, and `InDoubt` if the log cannot be trusted
+//! for it, as after a request without a response.
 
 use super::context::FlushContext;
 use crate::engine::dispatch::batch::FlushBatch;
@@ -70,8 +73,8 @@ fn needs_update(found: Comparison, send_resolved: bool, is_repeat_due: bool) -> 
     }
 }
 
-/// Returns true if `repeat_interval` has elapsed since the last notification, or the backup's
-/// reminder has come due. Restored alerts and quiet ones cause neither.
+/// Returns true if `repeat_interval` has elapsed since the last notification, or a backup's page
+/// from an outage is due for its one repeat. Restored alerts and quiet ones cause neither.
 fn is_repeat_due(
     logged_at: Timestamp,
     run: &IntegrationRun,

@@ -1,9 +1,10 @@
 //! Backup stage: drops the alerts that are left to the Alertmanagers. Alertmanager has no such
 //! stage.
 //!
-//! With a backup, every alert is in tocsin's groups all the time, so that its page can go out at
-//! once. This stage keeps the groups quiet until then. An alert that the backup was paged for
-//! passes even after Alertmanager has recovered, because only tocsin can resolve that incident.
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. Every alert is in
+//! tocsin's groups all the time, so that this page can go out at once. Without this stage, every
+//! alert would page twice. An alert that the backup was paged for passes even after Alertmanager
+//! has recovered, because only tocsin can resolve that incident.
 
 use super::context::FlushContext;
 use crate::engine::backup::need::withheld::Withheld;

@@ -37,8 +37,9 @@ pub(super) fn update_firings(batch: &FlushBatch, context: &mut FlushContext<'_>)
     report_acknowledged(batch, context);
 }
 
-/// Reports what the arrival of an acknowledgement has not: it may have started later or arrived
-/// before the alert, or the journal is being replayed.
+/// Reports to the history which firings are acknowledged. That is usually done when the
+/// acknowledgement arrives. But it may have started later or arrived before the alert, or the
+/// journal is being replayed.
 fn report_acknowledged(batch: &FlushBatch, context: &mut FlushContext<'_>) {
     let FlushContext { group, silences, outbox, grace, now, .. } = context;
     if silences.table().acknowledgements_below == 0

@@ -15,7 +15,8 @@ use crate::engine::dispatch::marker::AlertState;
 use crate::engine::report::{MutedAlert, MutedBy, Report, ReportLevel};
 use crate::model::{ChangeOutcome, Suppression};
 
-/// Drops each remaining alert for which `muted_by` returns a cause, except for unmutable resolves.
+/// Drops each remaining alert for which `muted_by` returns a cause. An `unmutable` resolve stays,
+/// because it must close its incident even under a mute.
 pub(super) fn drop_muted(
     batch: &mut FlushBatch,
     reason: Suppression,
@@ -71,7 +72,7 @@ fn report_muted(batch: &FlushBatch, context: &mut FlushContext<'_>) {
     let mut muted: Vec<(Suppression, Vec<MutedAlert>)> = Vec::new();
     for alert in &batch.alerts {
         let by = match &alert.muted_by {
-            // The idle backup would have sent nothing anyway.
+            // tocsin is only Alertmanager's backup here, and would have sent nothing anyway.
             _ if has_nothing_to_send(alert, context) => None,
             // The Alertmanagers' silences apply to an alert that is left to them, but tocsin's
             // inhibition rules and time intervals do not.

@@ -4,6 +4,10 @@
 //! A *run* is one flush's notification to one integration, with its retries. A request is
 //! *unconfirmed* if it got no response: it may have arrived, so it counts as neither delivered nor
 //! rejected. A run's *ticket* is its place in the scheduler's queue, where a new page goes first.
+//!
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not. In *shadow mode*,
+//! tocsin only records what it would have sent. An alert is *restored* if it was read from disk at
+//! startup, and has not been pushed since.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -341,8 +345,8 @@ fn report(
     context.outbox.reports.push(context.now, Report::Notify { request, answer });
 }
 
-/// A group can outlive the `--delivery.local` under which it opened its incident, in both
-/// directions.
+/// Returns true if the notification counts as the backup's. A group can outlive a change of the
+/// configuration, so either its own role or the present backup decides.
 fn is_backup(batch: &FlushBatch, context: &FlushContext<'_>) -> bool {
     batch.options.role.is_backup() || context.needs.is_some()
 }

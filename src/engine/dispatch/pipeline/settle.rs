@@ -1,5 +1,6 @@
-//! Settle stage: holds a flush until the cluster has settled. Before that, the notification log may
-//! lack what peers have sent.
+//! Settle stage: holds a flush until the cluster has settled. That is when its number of peers has
+//! stopped changing after startup. Before that, the notification log may lack what peers have sent,
+//! and a flush would repeat it.
 
 use std::ops::ControlFlow;
 

@@ -4,8 +4,11 @@
 //! As in Alertmanager, peers with overlapping downtime do not know what the others notified. A
 //! notification can then be repeated, or an alert can leave a group's messages without a resolve.
 //!
-//! While a flush waits, its copy of the alerts, the *batch*, can become outdated. It is refreshed
-//! afterwards.
+//! While a flush waits, its copy of the alerts, the *batch*, can become outdated. An alert may
+//! resolve during the 15s that the second peer waits, and the first peer may send that resolve. So
+//! the batch is refreshed afterwards.
+//!
+//! An alert is *restored* if it was read from disk at startup, and has not been pushed since.
 
 use std::ops::ControlFlow;
 use std::time::Duration;

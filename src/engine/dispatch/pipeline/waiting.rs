@@ -104,7 +104,8 @@ pub(super) fn leave_out_muted(
 
     let alerts = batch.alerts.iter_mut();
     let firing = alerts.filter(|alert| alert.muted.is_none() && alert.firing_for.contains(run.bit));
-    // A restored alert would leave its group if it fired for no integration.
+    // An alert that has not been pushed since startup would leave its group if it fired for no
+    // integration.
     for (alert, mute) in firing.zip(mutes).filter(|(alert, _)| !alert.restored) {
         let Some(mute) = mute else { continue };
         let pending = alert.pending & IntegrationSet::single(run.bit);
@@ -137,7 +138,8 @@ fn present_mutes(
     batch.firing(run.bit).map(mute_of).collect()
 }
 
-/// For a run of which some firing alerts have `mutes`.
+/// Returns true if the run is worth a request without its muted alerts. `mutes` has an item for
+/// each firing alert.
 fn is_rest_worth_sending(
     run: &IntegrationRun,
     batch: &FlushBatch,

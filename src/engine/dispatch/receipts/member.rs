@@ -30,8 +30,9 @@ impl GroupMember {
         !self.known_to().is_empty()
     }
 
-    /// The integrations that need no page of this `firing`. An alert `is_idle` while it is left to
-    /// Alertmanager or its escalation is not due, and then an earlier page is enough.
+    /// The integrations that need no page of this `firing`. An alert `is_idle` while it needs no
+    /// page from this group, as when the real Alertmanager delivers it or its escalation is not
+    /// due. An earlier page is then enough.
     pub(crate) fn paged(&self, firing: &GroupFiring, is_idle: bool) -> IntegrationSet {
         if is_idle { self.notified } else { firing.delivered }
     }

@@ -1,8 +1,10 @@
-//! Answers, for an alert and an integration, whether a notification is due, told or in doubt.
+//! Decides whether an integration needs a notification of an alert (*due*), already has it
+//! (*told*), or may have it (*in doubt*).
 //!
-//! Alertmanager reads the answer from the integration's log entry. That entry knows an alert only by
-//! its labels, forgets it while it is muted, and shows no request that went without a response. tocsin
-//! therefore keeps four more records, and only this module draws conclusions from the five:
+//! Alertmanager reads the answer from the integration's log entry. That entry knows an alert only
+//! by its labels, forgets it while it is muted, and shows no request that went without a response.
+//! So an alert that pages, resolves under a silence and fires again looks as if it had been sent.
+//! tocsin therefore keeps four more records, and only this module draws conclusions from the five:
 //!
 //! | record | says |
 //! |---|---|
@@ -11,6 +13,9 @@
 //! | `GroupMember::unconfirmed` | which ones did not respond to a request with it |
 //! | `GroupFiring::delivered` | which ones have the page of its current firing |
 //! | `Firings::end_in` | when its last firing ended |
+//!
+//! A *firing* lasts from when an alert starts to fire until it resolves. An *orphan* is an alert
+//! that a reload has routed elsewhere, and that stays in its group until its resolve is sent.
 
 mod member;
 mod record;

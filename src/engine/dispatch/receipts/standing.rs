@@ -6,6 +6,8 @@
 //!
 //! An alert is *restored* if it was read from disk at startup, and has not been pushed since. A
 //! request is *unconfirmed* if it got no response.
+//!
+//! An *event* is an alert that no rule engine resends, such as a cron job's.
 
 use std::time::Duration;
 
@@ -72,7 +74,8 @@ impl Receipts {
             // The entry may be from before the page became due.
             is_idle || self.is_proven(alert, context) || may_have_ended(alert, at, context)
         } else {
-            // The entry forgets an alert while it is muted. That must not page a quiet one again.
+            // The entry forgets an alert while it is muted. That must not cause another page for an
+            // alert without repeats, such as an acknowledged one.
             self.entry.is_some()
                 && member.paged(&member.firing, is_idle).contains(self.bit)
                 && context.is_quiet(alert.id)

@@ -6,8 +6,13 @@
 //! rate-limited too, it goes to the front of the queue for 2m.
 //!
 //! A *run* is one group's notification to the integration. A queued run waits for one of two
-//! things. If its last request was rate-limited, it waits in the *paced* queue. Otherwise it is
-//! *ready*, and waits only for an open file.
+//! things. If its last request was rate-limited, it waits in the *paced* queue, whose requests
+//! start one *gap* apart. Otherwise it is *ready*, and waits only for a free connection, of which
+//! the open file limit allows only so many.
+//!
+//! A *page* is a notification with a new firing alert, unlike a repeat or a resolve. A run's
+//! *place* is the time by which it is queued. A request that seems to hang is *abandoned*, and sent
+//! again.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

@@ -1,10 +1,14 @@
 //! The scheduler: decides when the requests of all groups start, and when one is abandoned.
 //!
-//! Groups share their integration's rate limit and capacity, so each integration has an [`IntegrationLane`].
-//! A lane indexes the runs of the running flushes, and orders them by their [`Ticket`]s.
+//! In Alertmanager, each group retries alone. If 500 groups hit Slack's rate limit, their retries
+//! keep it exhausted, and a new page competes with them all. So tocsin gives each integration one
+//! queue, its [`IntegrationLane`], in which a new page goes first. A request that seems to hang is
+//! *abandoned*, and sent again.
+//!
 //! `backoff`, `pace` and `hangs` have the rules, and `docs/dev/paging.md` their effects.
 //!
-//! A *run* is one flush's notification to one integration, with its retries.
+//! A *run* is one flush's notification to one integration, with its retries. Its [`Ticket`] has its
+//! place in the lane.
 
 mod backoff;
 mod hangs;
@@ -115,7 +119,8 @@ impl Scheduler {
         self.lanes.values_mut().for_each(|lane| lane.expire_pace(now));
         self.lanes.retain(|_, lane| !lane.is_idle());
 
-        // Receivers often share a rate limit, so all lanes of a root pause for an earlier peer.
+        // Receivers often share a rate limit, so all lanes of a route tree pause for an earlier
+        // peer.
         let root_of =
             |id: &IntegrationId| plan.map_or(Root::Main, |it| it.root_of_receiver(&id.receiver));
         let mut paused_until = [Timestamp::ZERO; 2];

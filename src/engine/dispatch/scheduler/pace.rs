@@ -1,8 +1,11 @@
-//! The gap between the requests of a lane's rate-limited queue.
+//! The gap between the requests in an integration's rate-limited queue.
 //!
 //! If each group backed off alone, 500 groups would keep a rate limit exhausted with their retries.
 //! So an integration's rate-limited requests share one queue, and start one gap apart. The gap
 //! doubles with each rejection, up to 5s, and halves with each success.
+//!
+//! A *lane* has the queues of one integration. A new page is *urgent* for its first 15s, and gets a
+//! shorter gap than the *backlog* of other requests.
 
 use std::time::Duration;
 

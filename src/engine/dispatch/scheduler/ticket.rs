@@ -1,8 +1,12 @@
 //! What a group's notification to one integration has been through.
 //!
-//! A flush gives up at its group's next tick. If the new flush started from nothing, a page that
-//! has waited 5m behind a rate limit would go to the end of the queue, again and again. The
-//! *ticket* carries its place over.
+//! A flush gives up when its group's next flush is due. If the new flush started from nothing, a
+//! page that has waited 5m behind a rate limit would go to the end of the queue, again and again.
+//! The *ticket* carries its place over.
+//!
+//! A *page* is a notification with a new firing alert. The *lane* is the integration's queue, and
+//! its *paced* part has the rate-limited requests. A request that seems to hang is *abandoned*, and
+//! sent again.
 
 use std::time::Duration;
 
@@ -10,8 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::Timestamp;
 
-/// It passes from flush to flush until one succeeds, so that a page keeps its age and its place.
-/// Snapshots store this type.
+/// A ticket passes from flush to flush until one succeeds, so that a page keeps its age and its
+/// place. Snapshots store this type.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ticket {
     /// When its newest page came due. `None` if it ranks as a resolve or a repeat.
@@ -24,7 +28,8 @@ pub(crate) struct Ticket {
     pub(in crate::engine) is_new: bool,
     /// Whether a rate limit rejected its last request, so that it waits in the paced queue.
     pub(in crate::engine) is_limited: bool,
-    /// How many of its requests were abandoned. After one, the group is slow.
+    /// How many of its requests were abandoned. After one, the group counts as slow, and its
+    /// requests get more time.
     pub(in crate::engine) abandoned: u8,
     /// How many of its requests got a 2xx that was not recognized.
     pub(in crate::engine) unrecognized: u8,
