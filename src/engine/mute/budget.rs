@@ -1,5 +1,10 @@
 //! Limits how much silence matching the engine does at a time.
 //!
+//! Comparing 10,000 alerts with a new regex silence can take seconds, in which the engine would
+//! accept no push. So the work is done in *slices* of about 10ms, between other inputs. A *poll*
+//! fires the timers that are due, and a group that it cannot compare within its slice flushes
+//! later.
+//!
 //! The budget affects only when a group flushes, and the journal records that. The caller may
 //! therefore supply a real clock without breaking determinism. Without one, work is counted in
 //! regex automaton steps.

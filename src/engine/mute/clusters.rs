@@ -1,6 +1,9 @@
 //! The entries of `alertmanagers` as silences see them: which ones form a cluster, and which ones
 //! would page for an alert.
 //!
+//! tocsin copies the Alertmanagers' silences. A copy mutes an alert in tocsin only if every cluster
+//! that may page for the alert has silenced it.
+//!
 //! Replicas are often listed in an entry each. A dead one lists no new silence, and must not count
 //! as a second cluster that has not silenced the alert.
 //!
@@ -24,7 +27,7 @@ use crate::model::LabelSet;
 /// snapshots store it, and the order of its fields is part of the journal format.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct EntryStatus {
-    /// The other entries with which they gossip.
+    /// The other entries with which its Alertmanagers gossip.
     pub(crate) replicas: BTreeSet<EntryKey>,
     pub(crate) routes: ConfigCopy,
 }

@@ -1,7 +1,9 @@
 //! Where a silence comes from, and under which IDs it has continued.
 //!
-//! A silence keeps its origin when tocsin's configuration changes. Otherwise adding a backup would
-//! turn one host's maintenance silence into a silence for every host.
+//! The *backup* is the receiver that tocsin pages when Alertmanager does not, and *local routes*
+//! get every alert beside the Alertmanagers. A silence keeps its origin when tocsin's configuration
+//! changes. Otherwise adding a backup would turn one host's maintenance silence into a silence for
+//! every host.
 //!
 //! A silence is local, a *copy* of an Alertmanager's, or a *handover*. A handover is made in a
 //! tocsin that has a backup, usually while Alertmanager is down. tocsin creates it in the
@@ -54,7 +56,7 @@ impl SilenceOrigin {
 /// Whether a silence mutes the Alertmanagers too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SilenceScope {
-    /// It does, or tocsin stands in for them.
+    /// The silence mutes the Alertmanagers, or tocsin stands in for them.
     Complete,
     LocalRoutes,
     /// It was made before the backup was added.

@@ -1,9 +1,9 @@
 //! Which entries of `alertmanagers` have each silence, and when that is enough to mute an alert.
 //!
-//! Suppose that two clusters receive an alert. One has silenced it, and the other is down. The copy
-//! of that silence must not mute the backup, or no one is paged. So copies mute an alert only if
-//! they cover one entry that receives it, and every entry that may page for it. Each is matched on
-//! the labels that are sent there.
+//! Suppose that two clusters receive an alert. One has silenced it, and the other is down. tocsin's
+//! copy of that silence must not mute the *backup*, which tocsin pages when Alertmanager does not,
+//! or no one is paged. So copies mute an alert only if they cover one entry that receives it, and
+//! every entry that may page for it. Each is matched on the labels that are sent there.
 //!
 //! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers. A
 //! *copy* is a silence that tocsin has read from one. A *handover* is one that was made in tocsin,
@@ -53,9 +53,10 @@ pub struct SilenceOwners {
     pub(crate) clusters: Clusters,
     pub(crate) lineage: Lineage,
     new_silences: NewSilences,
-    /// Whether only the silences that name `PagesMissed` mute it.
+    /// Whether `PagesMissed`, tocsin's alert about lost pages, is muted only by silences that name
+    /// it.
     follows_names: bool,
-    /// `--silences.copy=false` with two roots.
+    /// Whether the local routes beside a backup ignore the copies (`--silences.copy=false`).
     hides_copies: bool,
     /// The entries that have listed each copy; empty if only a peer has reported it. For a handover,
     /// the entries that it is meant for, unless those are all.
@@ -108,8 +109,8 @@ impl SilenceOwners {
             && self.origin(&silence.id) == SilenceOrigin::Local
     }
 
-    /// Returns true if peers and the `silences` file get this silence. They learn no origin, so beside
-    /// only local routes, a copy would pass for a local silence.
+    /// Returns true if peers and the `silences` file get this silence. Neither stores its origin.
+    /// So in a tocsin with only local routes, a copy would return from them as a local silence.
     pub(crate) fn is_shared(&self, id: &str) -> bool {
         self.new_silences != NewSilences::StayLocal || !self.origin(id).is_copy()
     }

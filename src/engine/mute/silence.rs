@@ -261,7 +261,8 @@ impl Silences {
         true
     }
 
-    /// Returns true if anything is new.
+    /// Applies what tocsin has learned about the silences' origins. Returns true if anything is
+    /// new.
     pub(in crate::engine) fn note(&mut self, note: SilenceNote) -> bool {
         let SilenceNote { listed, replaces, entries } = note;
         let with_owner = |(id, entry): (SmolStr, EntryKey)| {
@@ -283,7 +284,8 @@ impl Silences {
         has_changed
     }
 
-    /// Records a silence that a peer has sent, and no poll has found, as a copy of unknown owner.
+    /// Records a silence that a peer has sent, and that tocsin has not read from any Alertmanager,
+    /// as a copy of unknown owner.
     pub(in crate::engine) fn adopt_if_copy(&mut self, silence: &Silence) {
         if self.table.owners.is_shared_copy(silence) {
             self.set_owners(vec![(silence.id.clone(), BTreeSet::new())]);
@@ -299,7 +301,7 @@ impl Silences {
         self.note(SilenceNote { replaces: replaces.collect(), ..SilenceNote::default() });
     }
 
-    /// Sets the lineage and the entries' statuses from a snapshot.
+    /// Restores from a snapshot each silence's earlier ID, and each entry's replicas and routes.
     pub(in crate::engine) fn restore_notes(
         &mut self,
         (replaces, entries): (Vec<(SmolStr, SmolStr)>, BTreeMap<EntryKey, EntryStatus>),

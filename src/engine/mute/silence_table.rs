@@ -3,6 +3,10 @@
 //! Each silence has a *number*, in order of arrival. An alert remembers up to which number it has
 //! been compared, so a flush compares it only with newer silences. An *acknowledgement* is stored
 //! as a silence, but only stops repeats and escalations.
+//!
+//! tocsin also has copies of the Alertmanagers' silences. An *entry* is one item of
+//! `alerting.alertmanagers`, and a copy's *owners* are the entries that have it. A *handover* is a
+//! silence that was made in tocsin, and that tocsin creates in the Alertmanagers under another ID.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap};
@@ -453,7 +457,7 @@ pub(crate) struct MatchedSilences {
 }
 
 impl MatchedSilences {
-    /// The first of them that is active, if the active ones are enough to mute the alert.
+    /// The first of these silences that is active, if the active ones are enough to mute the alert.
     pub(super) fn first_muting<'a>(
         &self,
         root: Root,
