@@ -1,4 +1,7 @@
-//! The entries of an alerts record.
+//! Encodes one push of alerts as a journal record, which a restart replays.
+//!
+//! Prometheus resends every firing alert each minute. Writing each in full would fill the journal
+//! with the same labels, so the record has one *entry* per alert, with only what has changed.
 //!
 //! An entry is a tag byte, the signed difference between its id and the previous entry's, and the
 //! fields that the tag's bits select, in this order:
@@ -15,8 +18,12 @@
 //!   it was evicted.
 //!
 //! The tag 192 is not an entry. A number follows it: the milliseconds that `--alerts.timeout-grace`
-//! has added to the endsAt of the entries after it. That is 0 at the start of a record. Likewise, the
-//! byte after the tag 193 has their paths: 1 if that grace is local, and 2 if tocsin is their only path.
+//! has added to the endsAt of the entries after it. That is 0 at the start of a record. Likewise,
+//! the byte after the tag 193 says who gets that grace:
+//! - 0: everyone.
+//! - 1: only tocsin's own routes.
+//! - 2: everyone, and tocsin is the alerts' only path to the Alertmanagers.
+//! - 3: only the local routes beside a backup.
 //!
 //! A resend that only moves `endsAt` thus costs a tag, an id and three bytes. An entry depends on
 //! earlier records only for the fields that it omits. A damaged record therefore loses only itself
@@ -130,7 +137,7 @@ impl AlertsRecord {
         Self { writer, now, last_id: 0, entries: 0, grace: Grace::NONE, paths: 0 }
     }
 
-    /// Sets these for the states that follow.
+    /// Sets the grace, and whether tocsin is the only path, for the states that follow.
     #[inline]
     pub(crate) fn set_grace(&mut self, grace: Grace, is_only_path: bool) {
         if grace.millis != std::mem::replace(&mut self.grace, grace).millis {

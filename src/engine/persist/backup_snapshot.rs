@@ -1,4 +1,5 @@
-//! Writes and reads the snapshot sections of the code that pages the backup.
+//! Writes and reads the snapshot sections of the code that pages the *backup*, the receiver that
+//! tocsin notifies when Alertmanager does not.
 //!
 //! A snapshot is the engine's whole state on disk, in numbered sections. Each of these is one
 //! MessagePack value, and is absent while that is empty. Without them, a tocsin that restarts

@@ -1,4 +1,5 @@
-//! The primitive encodings of records and snapshots.
+//! The primitive encodings of the engine's state on disk. A *record* is one input in the journal,
+//! and a *snapshot* is the whole state.
 //!
 //! | type | encoding |
 //! |---|---|
@@ -9,6 +10,10 @@
 //! | value | MessagePack with the fields in declaration order, stored as bytes |
 //! | destination | the 16-byte hash of its entry, then its URL as text |
 //! | balance | accepted, pending, the number of outcomes, then the count of each |
+//!
+//! A *destination* is an Alertmanager, and its *entry* is its item of `alerting.alertmanagers`. A
+//! *balance* counts the firings and resolves that are pending for a recipient, and how the others
+//! ended.
 //!
 //! Decoding never panics: any input yields a value or a [`DecodeError`]. A length is checked
 //! against the input before anything is allocated for it.

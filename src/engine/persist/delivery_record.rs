@@ -33,7 +33,7 @@ pub(crate) enum DeliveryRecord {
     /// The group with this serial was postponed to this time, because its alerts had not been
     /// compared with all silences.
     Waits(u64, Timestamp),
-    /// What a review has decided about the events that may need the backup.
+    /// What was decided about the one-off alerts that keep firing until their page has arrived.
     Awaited(Vec<(AlertId, EventStep)>),
     /// The queues of missed pages, after a change.
     Missed(Queues),

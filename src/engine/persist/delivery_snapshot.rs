@@ -1,4 +1,8 @@
-//! The snapshot sections of local delivery, including silences and the notification log.
+//! The snapshot sections of *local delivery*, the built-in Alertmanager.
+//!
+//! A *snapshot* is the engine's whole state on disk, in numbered sections. Without these, a restart
+//! would lose the silences and repeat every notification. A *value* is MessagePack, and the *plan*
+//! is the compiled configuration.
 //!
 //! | section | content |
 //! |---|---|
@@ -8,7 +12,7 @@
 //! | 7 log | a value for each, sorted by key: key, entry |
 //! | 8 groups | sorted by serial; see `group_snapshot` |
 //! | 9 | only in version 2, and ignored |
-//! | 10 coverage | a value; absent unless tocsin is a backup |
+//! | 10 coverage | a value: which alerts need the backup; absent unless tocsin is a backup |
 //! | 11 firings | a value: their ends, and until when inhibitors may be missing |
 //! | 12 scheduler | a value: when it wakes, and what each lane has learned |
 //! | 13 silence notes | a value: each silence's earlier ID, and each entry's replicas and routes |

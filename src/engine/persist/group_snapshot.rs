@@ -95,7 +95,8 @@ pub(super) fn write_group(writer: &mut Writer, group: &AggregationGroup) {
     }
 }
 
-/// A group's key without the name of local routes.
+/// A group's key without tocsin's name, which a local route adds to keep its incidents apart from
+/// Alertmanager's.
 fn unnamed_key(route_key: &str, options: &RouteOptions, labels: &LabelSet) -> Arc<str> {
     group_key(route_key, &options.notified_labels(labels)).into()
 }

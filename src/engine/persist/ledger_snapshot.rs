@@ -1,9 +1,12 @@
 //! Writes and reads the snapshot section with the rest of the forwarding ledger.
 //!
 //! The *ledger* records what is pending for each Alertmanager, or *destination*. Most of that is
-//! stored with each alert. This section has what few alerts need: the firings and events that an
-//! Alertmanager may not have flushed yet, and that tocsin may have to send again. In memory they
-//! are keyed by slot, and here by alert ID, because slots change in a restart.
+//! stored with each alert. This section has what few alerts need: the firings that an Alertmanager
+//! may not have flushed yet, and the timeouts of *events*, which no rule engine resends. Without
+//! it, a restart of tocsin during an outage would lose the page of an alert that has already ended.
+//!
+//! In memory they are keyed by *slot*, the alert's index in the store, and here by alert ID,
+//! because slots change in a restart.
 
 use std::collections::BTreeMap;
 

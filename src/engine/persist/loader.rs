@@ -1,4 +1,8 @@
-//! Loads a journal of any version.
+//! Loads a journal of any version at startup.
+//!
+//! The *journal* is the engine's state on disk: a *snapshot* of the whole state, and a *record* of
+//! each input since. Later versions share one reader. Version 1 needs a migration of its own, which
+//! must finish before the first newer record is applied.
 
 use std::io::BufRead;
 

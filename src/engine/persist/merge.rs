@@ -1,5 +1,9 @@
 //! Merges the state of a journal that was set aside into the current one.
 //!
+//! The *journal* is the engine's state on disk. If tocsin cannot read it at startup, it sets the
+//! files aside and starts empty. Once a later startup can read them, their silences and pending
+//! alerts would otherwise stay lost.
+//!
 //! The current state always wins. It also forgets things (resolved alerts, expired silences), so an
 //! item that it lacks is restored only if the current state cannot have known and forgotten a newer
 //! version of it. The exception is a firing that no Alertmanager has accepted, because a late page
@@ -60,8 +64,8 @@ impl Engine {
             if self.alerts.get(&stored.alert.labels).is_some() {
                 continue;
             }
-            // The alert keeps its `updated_at`, so that it counts as restored and not as just
-            // received.
+            // The alert keeps its `updated_at`, so that it counts as read from disk, and not as
+            // just received.
             let alert = self.alerts.hashed(Alert::clone(&stored.state(Audience::Inhibition)));
             if let Some((accepted, _)) =
                 self.accept(alert, stored.path.clone(), None, Capacity::UNLIMITED)
@@ -77,8 +81,7 @@ impl Engine {
         merged
     }
 
-    /// Keeps track of which integrations tocsin notified, so that they get the resolve in backup
-    /// mode too.
+    /// Copies which integrations tocsin has notified. A backup sends a resolve only to those.
     fn copy_notified(&mut self, old: &Self, stored: &StoredAlert, id: AlertId) {
         let labels = &stored.alert.labels;
         for slot in old.delivery.slots_of(labels) {

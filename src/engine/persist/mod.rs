@@ -1,5 +1,8 @@
-//! The journal's record and snapshot formats, and recovery from them. See `docs/dev/storage.md`
-//! before changing a format.
+//! The journal's record and snapshot formats, and recovery from them.
+//!
+//! Alertmanager loses its alerts in a restart, and tocsin must not. So the *journal* has a
+//! *snapshot* of the engine's whole state, and a *record* of each input since, which a startup
+//! replays. See `docs/dev/storage.md` before changing a format.
 
 pub(super) mod alerts_record;
 mod backup_snapshot;

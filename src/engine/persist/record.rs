@@ -1,16 +1,22 @@
-//! The journal's records.
+//! Encodes and decodes the journal's records.
+//!
+//! A *record* is one input of the engine, such as a push or an Alertmanager's response. A startup
+//! replays the records since the last snapshot, so that a crash loses no accepted alert. A
+//! *destination* is an Alertmanager, and a *value* is MessagePack. An *event* is an alert that no
+//! rule engine resends.
 //!
 //! A record is the version, the kind, the input's time and a body, in the encodings of `codec`:
 //!
-//! - 1 alerts: the path (empty if none), then entries; see `alerts_record`.
+//! - 1 alerts: the IDs of the tocsins that relayed them (empty if none), then entries; see
+//!   `alerts_record`.
 //! - 2 destinations: a sequence of destinations. An empty URL means that none is discovered.
-//! - 3 outcomes: the destination; for the backup, a count and the ids of the alerts whose latest
-//!   push it accepted; then pairs of an id and a byte. The byte is the outcome's index times 2,
-//!   plus 1 for a resolve. Each id is stored as the signed difference to the previous one.
+//! - 3 outcomes: the destination; a count and the ids of the alerts whose latest push it accepted,
+//!   which only a backup lists; then pairs of an id and a byte. The byte is the outcome's index
+//!   times 2, plus 1 for a resolve. Each id is stored as the signed difference to the previous one.
 //! - 4 delivery: a `DeliveryRecord`, as a value.
 //! - 5 attempted: the destination, then 1 if it accepted the request.
 //! - 11 rejected: the destination, the alert's id and the reason.
-//! - 14 restarted: the destination, if it had a change that was still owed.
+//! - 14 restarted: the destination, if it has lost an alert that it must be sent again.
 //! - 15 unreachable: the destination, if an event timed out there meanwhile.
 //! - 16 removed: the destination, then its `RemovedOutcome`, as a value.
 //! - 17 late: a `LateStep`, as a value.

@@ -1,4 +1,9 @@
-//! The snapshot format.
+//! Encodes and decodes a *snapshot*, which is the engine's whole state on disk.
+//!
+//! A startup restores the last snapshot, and replays the journal's records since. Without
+//! snapshots, it would replay every push that tocsin has ever received. A *destination* is an
+//! Alertmanager, and its *balance* counts its pending and finished changes. An *event* is an alert
+//! that no rule engine resends.
 //!
 //! A snapshot is the string `tocsin`, the version, and sections. Each section is its number, its
 //! length and its content. Unknown sections are skipped, so that a downgrade keeps what the older

@@ -1,5 +1,8 @@
-//! The readers of old journal versions. A version without a module needs no conversion, because the
-//! fields that it lacks have defaults:
+//! The readers of old journal versions. The *journal* is the engine's state on disk: a snapshot,
+//! and a record of each input since. An upgrade must read it whole, or it would repeat pages and
+//! leave incidents open.
+//!
+//! A version without a module needs no conversion, because the fields that it lacks have defaults:
 //!
 //! | Version | Lacks |
 //! |---|---|

@@ -1,5 +1,13 @@
-//! Journal version 12 has one state for an event's timeout and its firing, and follows no resolve.
-//! Only a backup or local routes had their timeouts confirmed.
+//! Converts the forwarding state of journal version 12 and older.
+//!
+//! tocsin follows each firing until an Alertmanager has *flushed* it, and each resolve until the
+//! incident is closed. Version 12 followed no resolve, so an upgrade assumes that every forwarded
+//! firing has an open incident. Otherwise an Alertmanager that restarts just then would never get
+//! its resolve.
+//!
+//! Version 12 also had one state for a firing and for the timeout of an *event*, which is an alert
+//! that no rule engine resends. And only a backup or local routes checked whether an alert that
+//! timed out had really ended.
 
 use std::collections::BTreeMap;
 

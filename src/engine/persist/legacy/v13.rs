@@ -1,7 +1,11 @@
-//! Journal version 13 joins the failed runs of all users of a job. They count as the failures of the
-//! user who began the firing, because only that user's success ended them.
+//! Converts the state of journal version 13 and older.
 //!
-//! It also delivered nothing late with a backup, nor what the polled Prometheus sent directly.
+//! A *claim* says which user of a host may resolve an alert, such as a cron job's. Version 13
+//! joined the failed runs of all users of a job. They count as the failures of the user who began
+//! the firing, because only that user's success ended them.
+//!
+//! tocsin delivers a firing *late* if it ended before an Alertmanager could flush it. Version 13
+//! did not do that with a backup, nor for what Prometheus also sent directly.
 
 use serde::Deserialize;
 
@@ -25,7 +29,8 @@ pub(in crate::engine) fn upgrade(claims: Vec<(AlertId, Claim)>) -> Vec<(AlertId,
     claims.into_iter().map(|(id, claim)| (id, upgraded(claim))).collect()
 }
 
-/// No record says that those firings were seen, so a replay would deliver each of them late.
+/// Forgets the firings that version 13 did not follow. No record says that they were flushed, so a
+/// replay would deliver each of them late.
 pub(super) fn forget_untracked_firings(engine: &mut Engine) {
     let (direct, has_backup) = (&engine.delivery.direct, engine.delivery.needs.is_some());
     if !has_backup && direct.listed.is_empty() {
@@ -41,7 +46,7 @@ pub(super) fn forget_untracked_firings(engine: &mut Engine) {
     }
 }
 
-/// A page that was missed before the upgrade must not stop the heartbeat after it. The check keeps
+/// A page that was missed before the upgrade must not fail `tocsin check` after it. The check keeps
 /// those that it had recorded itself.
 pub(super) fn forget_ended_misses(engine: &mut Engine) {
     engine.backup.missed.untold.ended.clear();

@@ -1,10 +1,11 @@
 //! The reader of journal version 2, as far as it differs from the current version.
 //!
-//! Version 2 had a *gate* in place of the current backup. It estimated what the Alertmanagers had
-//! notified, and used their group keys. Its decisions cannot be repeated, so no group flushes under
-//! a plan of the gate. The next plan finds the gate's open incidents in the groups and the
-//! notification log, and resolves them under their old keys like any others that a reload leaves
-//! behind.
+//! tocsin's *backup* pages when Alertmanager does not. Version 2 had a *gate* in its place, which
+//! has nothing to do with forwarding's gate. It estimated what the Alertmanagers had notified, and
+//! used their group keys. Its decisions cannot be repeated, so no group flushes under a *plan*, or
+//! compiled configuration, of the gate. The next plan finds the gate's open incidents in the groups
+//! and the notification log, and resolves them under their old keys like any others that a reload
+//! leaves behind.
 
 use std::time::Duration;
 

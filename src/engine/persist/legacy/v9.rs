@@ -1,4 +1,5 @@
-//! Journal version 9 is a subset of version 10. It has no origins, and its backup waits for no event.
+//! Journal version 9 is a subset of version 10. It has no origins, and does not keep an event
+//! firing until its page has arrived.
 //!
 //! An alert's *origin* says whether a rule engine resends it. One that is not resent is an *event*,
 //! such as a cron job's. The upgrade derives both from the stored alerts, and must not page for
@@ -21,8 +22,9 @@ pub(in crate::engine) fn upgrade(engine: &mut Engine) {
     }
 }
 
-/// This version raised no `PagesMissed`. Nor did it record when the Alertmanagers were done with a
-/// repeated event.
+/// This version raised no `PagesMissed`, tocsin's alert about lost pages. Nor did it record when
+/// the Alertmanagers were done with a repeated event. Both are forgotten, or the upgrade would page
+/// for them.
 pub(super) fn forget_misses_and_repeats(engine: &mut Engine) {
     engine.backup.missed.candidates.clear();
 

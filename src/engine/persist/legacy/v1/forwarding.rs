@@ -1,8 +1,11 @@
 //! Converts what version 1 had pending for each Alertmanager.
 //!
 //! Version 1 forgot an Alertmanager that discovery lost, and sent every stored alert to the next
-//! one that appeared. The ledger instead keeps the pending changes of an entry that has no
+//! one that appeared. The *ledger*, which tracks forwarding in later versions, instead keeps the
+//! pending firings and resolves of an item of `alerting.alertmanagers` that has discovered no
 //! Alertmanager.
+//!
+//! A *destination* is one Alertmanager, and its *balance* counts what is pending for it.
 
 use std::collections::VecDeque;
 

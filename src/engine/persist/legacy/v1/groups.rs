@@ -1,5 +1,10 @@
-//! Converts version 1 aggregation groups. This is the only file of the reader that uses the
-//! engine's group types.
+//! Rebuilds the aggregation groups from a journal of version 1.
+//!
+//! The notification log alone does not show every open incident, because it forgets an alert that
+//! is muted. Without the groups, such an incident would never get its resolve after an upgrade.
+//!
+//! A *member* is an alert in a group, and the *plan* is the compiled configuration. The *balance*
+//! counts each firing and resolve as pending until it has an outcome, such as delivered.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

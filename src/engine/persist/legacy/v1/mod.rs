@@ -1,8 +1,12 @@
-//! The reader of journal version 1.
+//! The reader of journal version 1. The *journal* is the engine's state on disk: a snapshot, and a
+//! record of each input since. A startup normally replays those inputs, and so repeats their
+//! decisions.
 //!
 //! Version 1 records depend on the timers of the engine that wrote them, so this engine cannot
 //! repeat their decisions. The migration applies only the facts (alerts, outcomes, silences,
 //! notifications) and fires no timer. What is still pending at the end is decided at startup.
+//!
+//! A *plan* is the compiled configuration.
 
 mod forwarding;
 mod groups;

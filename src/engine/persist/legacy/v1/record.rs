@@ -1,4 +1,7 @@
-//! Version 1 records: the version, the kind, the time, and then:
+//! Decodes the records of journal version 1. A *record* is one input of the engine, which a startup
+//! replays. A *destination* is an Alertmanager, and the *plan* is the compiled configuration.
+//!
+//! A record has the version, the kind, the time, and then:
 //!
 //! | kind | content |
 //! |---|---|

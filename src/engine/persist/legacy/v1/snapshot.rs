@@ -1,4 +1,9 @@
-//! Version 1 snapshots. Sections are framed as in version 2.
+//! Decodes the snapshots of journal version 1, so that an upgrade keeps its alerts and open
+//! incidents.
+//!
+//! A *snapshot* is the engine's whole state on disk. Each section is its number, its length and its
+//! content. A *destination* is an Alertmanager, a *balance* counts pending and finished changes,
+//! and the *plan* is the compiled configuration.
 //!
 //! | section | content |
 //! |---|---|
