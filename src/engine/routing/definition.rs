@@ -194,10 +194,11 @@ pub struct Options {
     /// `--delivery.must-page`; set together with a backup's `pagers`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub must_page: Vec<Vec<MatcherDefinition>>,
-    /// `--alerts.dead-mans-switch`; likewise.
+    /// `--alerts.dead-mans-switch`; also set together with a backup's `pagers`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dead_mans_switches: Vec<String>,
-    /// `--silences.copy=false` with two roots: the Alertmanagers' silences mute only the backup.
+    /// `--silences.copy=false` with both a backup and local routes: the Alertmanagers' silences
+    /// mute only the backup.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hides_copies: bool,
     /// `--delivery.local=shadow`: decide everything, but send nothing.

@@ -1,4 +1,8 @@
-//! Turns escalation rules into derived routes.
+//! Turns escalation rules into *derived* routes.
+//!
+//! An escalation rule notifies a second receiver of an alert that stays undelivered or
+//! unacknowledged, as with `from: [team]`, `to: lead` and `after: 15m`. As a route, it gets the
+//! usual groups, retries and resolves.
 //!
 //! A rule yields one derived route for each route whose receiver is in its `from`. That route is
 //! the *source*. The derived route has the source's grouping, timers and time intervals, and the

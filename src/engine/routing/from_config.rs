@@ -1,5 +1,9 @@
-//! Converts an `alertmanager.yml` and a `tocsin.yml` to a plan definition, without their secrets and
-//! message templates.
+//! Converts an `alertmanager.yml` and a `tocsin.yml` to a [`PlanDefinition`]: the routes, receivers
+//! and mutes as plain data.
+//!
+//! The journal stores the definition, so it must have no secrets. It has no message templates
+//! either. An *outline* is as much of another Alertmanager's configuration as tocsin needs to route
+//! an alert through it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -58,7 +62,8 @@ impl PlanDefinition {
         }
     }
 
-    /// Adds local routes to a backup's plan. An empty receiver may be in both roots.
+    /// Adds the local routes, which get every alert, to the plan of a backup, which gets only those
+    /// for which Alertmanager does not page. Both may define the same empty receiver.
     pub fn add_local_routes(&mut self, local: Self) {
         let first = self.routes.len();
         self.local_offsets = Some(LocalOffsets {

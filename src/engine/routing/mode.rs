@@ -1,5 +1,8 @@
-//! One word for the whole tocsin, which the API and the views show. No delivery depends on it: the
-//! engine asks a route for its role.
+//! The *mode*: one word for when this tocsin notifies receivers itself, which the API and the views
+//! show.
+//!
+//! No delivery depends on it. One tocsin can have routes that always notify beside routes that only
+//! back Alertmanager up, so the engine asks each route for its role.
 
 use super::plan::Plan;
 
@@ -8,8 +11,11 @@ use super::plan::Plan;
 pub enum Mode {
     /// There is no `alertmanager.yml`.
     Never,
+    /// It replaces Alertmanager, or has only local routes beside it.
     Always,
+    /// It pages when Alertmanager does not. It may have local routes too.
     Backup,
+    /// It decides everything, but sends no notification.
     Shadow,
 }
 

@@ -28,7 +28,7 @@ pub struct Plan {
     pub routes: RouteTree,
     receivers: HashMap<Arc<str>, Arc<PlannedReceiver>>,
     pub inhibit_rules: Vec<InhibitRule>,
-    /// Those of the main root.
+    /// The time intervals of the main root.
     pub time_intervals: TimeIntervals,
     local_time_intervals: TimeIntervals,
     /// The receivers to which the backup's routes and their escalations lead.
@@ -132,7 +132,8 @@ impl Plan {
         self.roots()[0]
     }
 
-    /// A group whose role a reload has removed belongs to the root that remains.
+    /// The root of the routes with this role. A group whose role a reload has removed belongs to
+    /// the root that remains.
     #[must_use]
     pub(crate) fn root_of(&self, role: &Role) -> Root {
         match self.roots() {
@@ -204,7 +205,7 @@ impl Plan {
         self.receivers.get(name)
     }
 
-    /// See [`Options::held_receivers`].
+    /// Returns true if the receiver's file was invalid at startup, so that its groups do not flush.
     #[must_use]
     pub(crate) fn holds(&self, receiver: &str) -> bool {
         self.options().held_receivers.contains(receiver)
@@ -278,8 +279,9 @@ impl Plan {
             && receiver.is_some_and(|receiver| receiver.integrations.is_empty())
     }
 
-    /// A route that names an empty receiver and has children may mean "discard all but these".
-    /// Without any integration, the configuration is merely unfinished.
+    /// For a route without integrations: returns true if that may be deliberate. Unlike
+    /// [`Self::discards`], it may have children, and then means "discard all but these". Without
+    /// any integration, the configuration is merely unfinished.
     pub(crate) fn may_discard(&self, route: usize) -> bool {
         let mut all = 0..self.routes.iter().len();
         self.definition

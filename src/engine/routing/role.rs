@@ -1,8 +1,8 @@
 //! What a route is for.
 //!
 //! Services identify an incident by its group key. If tocsin's page had the same key as
-//! Alertmanager's, either could close the other's incident. So a route's role adds a label to the
-//! keys of its groups.
+//! Alertmanager's, either could close the other's incident. So a route's *role* adds a label to the
+//! keys of its groups, such as `tocsin="fallback:NAME"`.
 
 use std::sync::Arc;
 

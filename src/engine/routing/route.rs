@@ -50,8 +50,8 @@ impl RouteOptions {
     /// The group labels that receivers see.
     #[must_use]
     pub fn notified_labels(&self, group_labels: &LabelSet) -> LabelSet {
-        // A default title can lose a value through the mark, because it lists the other common
-        // labels only if they outnumber the group labels.
+        // Only the backup shows the label `tocsin`. A default title can lose a value through it,
+        // because it lists the other common labels only if they outnumber the group labels.
         if self.role.is_backup() { self.marked(group_labels) } else { group_labels.clone() }
     }
 
@@ -285,7 +285,7 @@ impl RouteTree {
         found
     }
 
-    /// The same for the only root, or for the backup's if there are two.
+    /// Like [`Self::matching_in`], for the only root, or for the backup's if there are two.
     #[must_use]
     pub fn matching(&self, labels: &LabelSet) -> Vec<usize> {
         let mut found = Vec::new();
@@ -321,7 +321,8 @@ impl RouteTree {
         route.children.iter().any(|child| self.search_by_name(*child, labels, found))
     }
 
-    /// The route that its firings took. After a reload, any to their receiver will do.
+    /// The route that the missed firings of a `PagesMissed` took. After a reload, any to their
+    /// receiver will do.
     fn addressed_route(&self, to: PagesMissed<'_>) -> Option<usize> {
         let has_receiver = |route: &Route| *route.options.receiver == *to.receiver;
         let routes = &self.routes[self.of(self.roots()[0])];
