@@ -9,7 +9,7 @@ use crate::engine::engine::Engine;
 
 /// The memory that an aggregation group needs besides its members.
 const GROUP_BYTES: usize = 2000;
-/// The memory that confirmation needs for an alert at one entry.
+/// The memory needed to check an alert's delivery at one item of `alerting.alertmanagers`.
 const CONFIRMATION_BYTES: usize = 750;
 
 impl Engine {

@@ -4,8 +4,8 @@
 //! resolve the other's failure. So the alert keeps each user's failure, a success ends only those of
 //! its own user, and the alert resolves once none is left. A failure is ended only by a later [`Run`].
 //!
-//! Any other firing belongs to the user who began it, and a user outside tocsin's group can end no
-//! other.
+//! Any other firing belongs to the user who began it. A user outside tocsin's Unix group cannot end
+//! another user's firing. A [`Claim`] records to whom a firing belongs.
 
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +38,7 @@ impl Pusher {
 /// The run of a job whose result a push has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct JobRun {
-    /// `None` if the wrapper does not say.
+    /// `None` if the program that runs the job does not report it.
     pub(crate) run: Option<Run>,
     pub(crate) is_from_terminal: bool,
 }
@@ -54,7 +54,7 @@ impl JobRun {
     }
 }
 
-/// It lasts for one firing. This is a stored format.
+/// To whom an alert belongs. It lasts for one firing. This is a stored format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     /// The user who began the firing, unless a job did.

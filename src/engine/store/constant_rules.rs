@@ -1,7 +1,8 @@
 //! Recognizes the alerts of constant rules, such as `vector(1)`.
 //!
-//! Such a rule always fires, so its likely use is to feed a dead man's switch. Suppose that its rule
-//! engine dies at 03:00. If tocsin kept the alert firing, the switch would page 15m late.
+//! Such a rule always fires, so its likely use is to feed a dead man's switch. Suppose that its
+//! rule engine dies at 03:00. tocsin can keep an alert firing for 15m after its `endsAt`, in case
+//! its rule engine is restarting. For this alert, the switch would then page 15m late.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,7 @@ use url::form_urlencoded;
 
 use crate::model::Alert;
 
-/// The alert names that only constant rules of the polled rule engine have.
+/// The alert names that only constant rules have, in the rule engine of `--prometheus.url`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ConstantRules(BTreeSet<String>);
 
@@ -22,8 +23,8 @@ impl ConstantRules {
         Self(names.map(|(name, _)| name.to_owned()).collect())
     }
 
-    /// Returns true if the alert's rule is constant. The name decides only if the link has no
-    /// expression. The sender does not count, because it is unknown at the first pushes.
+    /// Returns true if the alert's rule is constant. The name decides only if its `generatorURL`
+    /// has no expression. The sender does not count, because it is unknown at the first pushes.
     pub(in crate::engine) fn produce(&self, alert: &Alert) -> bool {
         links_to_constant(&alert.generator_url).unwrap_or_else(|| self.0.contains(alert.name()))
     }

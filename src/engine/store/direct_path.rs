@@ -2,7 +2,8 @@
 //!
 //! An alert is *direct* at an Alertmanager if it comes from that Prometheus, and Prometheus lists
 //! that Alertmanager. tocsin's copy is then a second one, and must not change whom Alertmanager
-//! pages.
+//! pages. For example, if only tocsin is cut off for 10m, Alertmanager has paged as usual, and
+//! tocsin must not page again.
 //!
 //! The *polled* Prometheus is that of `--prometheus.url`. tocsin reads its list of Alertmanagers
 //! and its counters of sent alerts.
@@ -27,8 +28,8 @@ pub struct DirectPath {
     pub is_ready: bool,
     /// The push URLs of the Alertmanagers in its last list.
     pub listed: BTreeSet<Arc<str>>,
-    /// Those that tocsin has not reached, while Prometheus's counters show no error there. Each has
-    /// the time at which the counters last showed a new delivery.
+    /// The listed Alertmanagers that tocsin has not reached, while Prometheus's counters show no
+    /// error there. Each has the time at which the counters last showed a new delivery.
     pub unreachable: BTreeMap<Arc<str>, Option<Timestamp>>,
     /// Whether the sender lists its Alertmanagers. Prometheus does, and vmalert does not.
     #[serde(default)]

@@ -1,15 +1,18 @@
 //! When an alert ends, which depends on who asks.
 //!
-//! The store has the sender's own `endsAt`. Beside it is the [`Grace`] by which tocsin keeps the alert
-//! firing for longer. [`StoredAlert::end`] says who gets that.
+//! A Prometheus that restarts stops resending its alerts, which would then resolve falsely. So the
+//! store has the sender's own `endsAt`, and beside it a [`Grace`] by which tocsin keeps the alert
+//! firing for longer. [`StoredAlert::end`] says which [`Audience`] gets that.
 //!
 //! Suppose that Prometheus also sends to two Alertmanagers itself, and tocsin reaches only one. If
 //! tocsin extended the alert there, that one would open the incident and the other would close it,
-//! at every `group_interval`. So by default they get the grace only if tocsin is the alert's *only
-//! path* to them.
+//! at every `group_interval`. So by default the Alertmanagers get the grace only if tocsin is the
+//! alert's *only path* to them.
 //!
 //! An *event*, which is an alert that no rule engine resends, can have a grace too: it keeps firing
-//! until the backup has been paged. The *main root* is the route tree of the `alertmanager.yml`.
+//! until the *backup*, which tocsin notifies when Alertmanager does not, has been paged. The *main
+//! root* is the route tree of the `alertmanager.yml`. *Local routes* are a second tree, which gets
+//! every alert.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +21,7 @@ use super::alerts::StoredAlert;
 use crate::engine::routing::root::Root;
 use crate::model::{Alert, Change, Timestamp};
 
+/// Who asks for an alert's end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Audience {
     Sender,
@@ -110,7 +114,7 @@ impl StoredAlert {
         self.alert.ends_at.is_zero() || self.alert.updated_at < self.end(to)
     }
 
-    /// The latest state, with that end.
+    /// The latest state, with the `endsAt` that this audience sees.
     #[must_use]
     pub fn state(&self, to: Audience) -> Arc<Alert> {
         match self.end(to) {

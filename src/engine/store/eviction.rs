@@ -27,7 +27,7 @@ pub(crate) const SWEEP_INTERVAL_SECONDS: i64 = 60;
 pub(crate) struct Exhausted {
     /// Whether no settled resolve is left to evict.
     settled: bool,
-    /// Likewise for the pending ones.
+    /// Whether no pending resolve is left to evict.
     pending: bool,
     /// The name with the largest share, unless alerts have been evicted since.
     largest: Option<SmolStr>,
@@ -198,7 +198,8 @@ impl Engine {
         for (slot, stored) in self.alerts.slots().filter(|(_, it)| it.phase == Change::Firing) {
             if !grace.is_firing(stored, due) && grace.end_of(stored) > self.swept_at {
                 let alert = stored.state(Audience::Routes);
-                // An event that is stored only for late delivery has ended at its own time.
+                // A one-off alert that is stored only to be sent after an outage has ended at its
+                // own time.
                 let is_late = self.ledger.may_deliver_late(due, slot, stored)
                     && !self.ledger.is_accepted(slot);
                 let ended = if is_late { alert } else { grace.shown(&alert, stored.extension()) };
@@ -247,7 +248,8 @@ impl Engine {
 
         let mut record = AlertsRecord::new(now, None);
         for id in resolved {
-            // Only a group that was never admitted can still have it pending.
+            // Only a group that the group limit has always kept from flushing can still have it
+            // pending.
             self.evict(now, id, ChangeOutcome::Unnoticed);
             record.push_removed(id, ChangeOutcome::Unnoticed);
         }

@@ -1,4 +1,4 @@
-//! The store's size and retention limits.
+//! The alert store's size and retention limits, from the flags.
 //!
 //! An *event* is an alert that no rule engine resends, such as a cron job's.
 

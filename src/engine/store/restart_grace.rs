@@ -4,11 +4,12 @@
 //! only because tocsin was down, so it keeps firing until it is pushed again, for up to 15 minutes.
 //! A Prometheus that restarted together with tocsin sends nothing for a rule's `for` duration.
 //!
-//! No one resends an event, so a restart does not prolong it. Otherwise its incident would stay open,
-//! and swallow the page of its next firing.
+//! An *event* is an alert that no rule engine resends, such as a cron job's, so a restart does not
+//! give it that period. Otherwise its incident would stay open, and swallow the page of its next
+//! firing.
 //!
-//! The notification log decides what an integration is told about a restored alert; see
-//! `Receipts`. A clock gap counts as a restart.
+//! The notification log decides what an integration is told about a restored alert; see `Receipts`.
+//! A time in which the process was suspended counts as a restart.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +30,8 @@ pub enum Extension {
     GracePeriod,
     /// An event that its sender has been repeating, for as long as one push is valid.
     Validity,
-    /// Another event without `endsAt`. The backup decides at the startup whether it still needs a page.
+    /// Another event without `endsAt`. It lasts just long enough for tocsin to decide whether it
+    /// still needs a page.
     Startup,
     None,
 }
@@ -127,8 +129,8 @@ impl RestartGrace {
     }
 
     /// Called before [`Self::after`]. From then on, `stopped_at` also decides on the alerts of the
-    /// previous run, and would revive those that timed out during it. So it moves as close to
-    /// `stop` as the alerts that are still restored allow.
+    /// previous run, and would revive those that timed out during that run. So `stopped_at` moves
+    /// as close to `stop` as the alerts that are still restored allow.
     pub(in crate::engine) fn exclude_timed_out<'a>(
         &mut self,
         alerts: impl Iterator<Item = &'a StoredAlert>,

@@ -1,4 +1,6 @@
-//! Detects rule engines without a Watchdog that have stopped pushing.
+//! Detects rule engines that have stopped pushing, and that have no always-firing `Watchdog` alert
+//! to show that. tocsin then raises the alert `RuleEngineSilent`, or no one would notice that
+//! alerting has stopped.
 //!
 //! A rule engine resends firing alerts until they resolve. If all of its alerts time out instead,
 //! it is down or cannot reach tocsin, and the alerts may well still be real. It gets a few more
@@ -12,7 +14,7 @@
 //! - all, once `--prometheus.url` polls one: the daemon has better evidence about that one, and the
 //!   others may just have restarted;
 //! - those that have pushed only once;
-//! - senders of events, which may stop pushing because their job has recovered;
+//! - senders of one-off alerts, which may stop pushing because their job has recovered;
 //! - those whose alerts another sender has taken over, as a replaced pod does.
 //!
 //! A ruler can serve several tenants. Each gets its own alert, so that no other tenant is paged.
@@ -107,7 +109,7 @@ impl RuleEngines {
             let validity = firing.map(|alert| alert.ends_at.since(now)).max();
             let is_full = self.known.len() >= MAX_RULE_ENGINES;
             let Some(known) = self.known.get_mut(name) else {
-                // An earlier release has raised it without the tenant.
+                // An earlier release may have raised `RuleEngineSilent` without the tenant.
                 returned.push(resolved_silent_alert(name, "", now));
                 if !tenant.is_empty() {
                     returned.push(resolved_silent_alert(name, tenant, now));

@@ -40,8 +40,9 @@ impl Alerts {
 }
 
 impl Engine {
-    /// Removes the states with which an outside user would end or shorten another's firing, and
-    /// returns their labels. A job's successes are left to [`Self::order_run`].
+    /// Removes the states with which a user outside tocsin's Unix group would end or shorten
+    /// another's firing, and returns their labels. A job's successes are left to
+    /// [`Self::order_run`].
     pub(crate) fn refuse_ends(
         &self,
         now: Timestamp,

@@ -1,4 +1,8 @@
-//! How much of the store each alert name uses, so that a full store can tell which rule has filled it.
+//! How much of the store each alert name uses, so that a full store can tell which rule has filled
+//! it.
+//!
+//! Otherwise one rule with a million series would keep every other alert out. With these counts,
+//! the store evicts that rule's alerts first.
 
 use std::collections::HashMap;
 
@@ -10,7 +14,8 @@ pub(super) struct Share {
     pub(super) bytes: usize,
 }
 
-/// It is kept up to date, because a noisy rule's every rejected push would otherwise scan the store.
+/// The share of each name. It is kept up to date, because each rejected push of a noisy rule would
+/// otherwise scan the store.
 #[derive(Debug, Default)]
 pub(super) struct Shares(HashMap<SmolStr, Share>);
 

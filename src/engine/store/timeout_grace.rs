@@ -1,10 +1,13 @@
 //! `--alerts.timeout-grace`: keeps alerts firing while their rule engine pauses.
 //!
-//! This decides which pushes get the grace. `ends` says who then sees it.
+//! A Prometheus that restarts sends nothing for a rule's `for`. Its alerts would time out after 4m,
+//! resolve falsely, and then page again. So tocsin adds a *grace* to their `endsAt`. This module
+//! decides which pushes may get it, and `ends` says who then sees it.
 //!
-//! An Alertmanager keeps the later `endsAt`, so a new exception does not shorten an alert that is
-//! already extended. Alertmanager 0.33 can reorder two simultaneous pushes. If Prometheus also
-//! sends to it directly, an alert may then lack the grace until its first resend.
+//! An Alertmanager keeps the later `endsAt`, so a new `--alerts.timeout-grace-except` does not
+//! shorten an alert that is already extended. Alertmanager 0.33 can reorder two simultaneous
+//! pushes. If Prometheus also sends to it directly, an alert may then lack the grace until its
+//! first resend.
 
 use std::time::Duration;
 
