@@ -159,8 +159,8 @@ impl Engine {
             .collect()
     }
 
-    /// Like [`Self::firing`], with the events that have timed out in tocsin, but still wait for an
-    /// Alertmanager or fire there.
+    /// Like [`Self::firing`], with the one-off alerts that have timed out in tocsin, but still wait
+    /// for an Alertmanager or fire there.
     #[must_use]
     pub fn firing_or_forwarded(&self, now: Timestamp) -> Vec<AlertView> {
         let listed = self.alerts.iter().filter(|stored| self.is_firing_or_forwarded(stored, now));
@@ -201,7 +201,8 @@ impl LocalDelivery {
         })
     }
 
-    /// The admitted, non-empty groups, oldest first. Derived groups are hidden.
+    /// The non-empty groups within the group limit, oldest first. Those of escalation rules are
+    /// hidden.
     #[must_use]
     pub fn groups(&self) -> Vec<GroupView> {
         let groups = self.dispatcher().groups().filter(|group| {

@@ -24,7 +24,8 @@ pub struct NextEscalation {
 pub(super) struct NextEscalations(Vec<(AlertId, NextEscalation)>);
 
 impl LocalDelivery {
-    /// The alerts that are due for a derived group, sorted by id. `None` for any other group.
+    /// The alerts that are due in an escalation rule's group, sorted by id. `None` for any other
+    /// group.
     pub(super) fn due_ids(&self, group: &AggregationGroup, now: Timestamp) -> Option<Vec<AlertId>> {
         let plan = self.plan.as_ref()?;
         let route = plan.routes.get(group.route?)?;

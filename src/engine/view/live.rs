@@ -1,7 +1,8 @@
 //! The status of every firing alert: who was notified and when, who will be, and what mutes it.
 //!
-//! The engine's task makes the copy, which is cheap because it clones no strings. Readers query it
-//! on their own threads.
+//! The web UI and `tocsin explain` may go through a million alerts, which must not block the
+//! engine. So the engine's task makes a copy, which is cheap because it clones no strings. Readers
+//! query it on their own threads.
 //!
 //! The *backup* is the receiver that tocsin pages when Alertmanager does not. A *root* is the route
 //! tree of one file: the `alertmanager.yml`, or the local routes. An *entry* is one item of
@@ -37,14 +38,16 @@ pub struct StatusView {
     pub delivery: Option<DeliveryView>,
     /// The firing alerts, sorted by id.
     pub alerts: Vec<LiveAlert>,
-    /// The alerts that have timed out since the last sweep, so that no report covers them yet.
+    /// The alerts that have timed out since the store's last garbage collection, so that the
+    /// history lacks their end.
     pub timed_out: Vec<Arc<Alert>>,
-    /// The alerts that have timed out, and whose resolve the backup is holding back.
+    /// The alerts that have timed out, and whose incidents stay open until tocsin knows that they
+    /// have really ended.
     pub held: Vec<Arc<Alert>>,
     /// The alerts that have timed out and are still retried, each with a push URL. That is empty for
     /// an entry without Alertmanagers.
     pub late_events: Vec<(Arc<Alert>, Arc<str>)>,
-    /// Likewise, the firings that have ended and are to be delivered late.
+    /// The firings that ended during an outage and are still to be sent, each with a push URL.
     pub pending_late: Vec<(Arc<Alert>, Arc<str>)>,
     /// The events that have timed out in tocsin, but still wait for an Alertmanager or fire there.
     still_forwarded: Vec<LiveAlert>,
@@ -63,7 +66,7 @@ pub struct StatusView {
     /// Whether there is a backup and it has nothing to do: no alert needs it, and an Alertmanager
     /// is up.
     pub is_idle: bool,
-    /// Whether tocsin sees the pagers, and records the facts of each firing.
+    /// Whether tocsin reads what the Alertmanagers deliver, and records that for each firing.
     pub has_outcomes: bool,
     withheld: BTreeMap<AlertId, Withheld>,
     escalations: NextEscalations,
@@ -397,7 +400,7 @@ impl StatusView {
         }
     }
 
-    /// The same for one root.
+    /// The silence or inhibition that mutes an alert in one root.
     #[must_use]
     pub fn mute_reason_in(
         &self,

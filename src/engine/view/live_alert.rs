@@ -2,7 +2,8 @@
 //!
 //! The web UI and `tocsin explain` read it. It has what the engine knew at one time, so that they
 //! need not ask the engine again. An alert is *restored* if it was read from disk at startup, and
-//! has not been pushed since.
+//! has not been pushed since. An *event* is an alert that no rule engine resends, such as a cron
+//! job's.
 
 use std::sync::Arc;
 
@@ -24,9 +25,11 @@ pub struct LiveAlert {
     pub is_in_grace: bool,
     /// Whether this is an event that has timed out in tocsin, but is still forwarded.
     pub has_timed_out: bool,
-    /// Whether tocsin is a backup and leaves this alert to the Alertmanagers.
+    /// Whether tocsin pages only when the Alertmanagers do not, and has no reason to for this
+    /// alert.
     pub is_left_to_alertmanager: bool,
-    /// `None` unless tocsin is a sidecar that confirms delivery.
+    /// What is recorded of the firing's routes and deliveries. `None` unless tocsin is a sidecar
+    /// that confirms delivery.
     pub facts: Option<Arc<FiringFacts>>,
     /// An acknowledgement covers the alert if it starts at this time or later.
     pub(crate) began_at: Timestamp,

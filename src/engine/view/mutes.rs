@@ -15,7 +15,7 @@ use crate::engine::store::restart_grace::RestartGrace;
 use crate::model::{Alert, LabelSet, Silence};
 
 impl StatusView {
-    /// In one of tocsin's own roots.
+    /// What would mute the alert in one of tocsin's own roots.
     #[must_use]
     pub fn would_mute(&self, root: Root, labels: &LabelSet) -> Option<MuteReason> {
         let delivery = self.delivery.as_ref()?;
@@ -36,7 +36,8 @@ impl StatusView {
         table.mute_alertmanagers(&all, labels).then(|| Arc::clone(complete))
     }
 
-    /// A source in an Alertmanager's `plan`, among the alerts that it `receives` from tocsin.
+    /// An alert that would inhibit `target` under an Alertmanager's configuration, its `plan`. Only
+    /// the alerts that it `receives` from tocsin count.
     pub fn would_inhibit_upstream(
         &self,
         plan: &Plan,

@@ -42,9 +42,9 @@ pub struct LiveGroup {
     next_flush: Option<Timestamp>,
     /// Whether no firing alert causes repeats, for example because all are acknowledged.
     is_quiet: bool,
-    /// The end of the grace period, if all its firing alerts are restored and so cause no repeat.
+    /// Until when repeats pause after a startup, because all its firing alerts are restored.
     paused_until: Option<Timestamp>,
-    /// When the backup's reminders of its alerts are due.
+    /// When the backup's pages from an outage are due for their one repeat, the *reminder*.
     reminders: Vec<Timestamp>,
 }
 

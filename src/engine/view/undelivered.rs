@@ -1,5 +1,8 @@
-//! Counts the alerts for which no notification was possible. This blocks the engine, so it never
-//! scans all alerts.
+//! Counts the alerts for which no notification was possible.
+//!
+//! Such an alert leaves no trace at the receiver. It may have fired and resolved during an outage,
+//! or every Alertmanager may have rejected it. The count blocks the engine, so it never scans all
+//! alerts.
 
 use std::collections::BTreeSet;
 
