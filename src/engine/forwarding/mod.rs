@@ -8,7 +8,10 @@
 //! | `routing` | Reads timers, groups and inhibitions from Alertmanager's configuration |
 //! | `requests` | The calls that `src/forward/` makes |
 //!
-//! The glossaries in `docs/README.md` and `docs/dev/architecture.md` explain *entry*, *event*, *gate* and *hold*.
+//! An *entry* is one item of `alerting.alertmanagers`, whose Alertmanagers are replicas. An *event*
+//! is an alert that no rule engine resends, such as a cron job's. The *gate* makes a resolve wait
+//! while an Alertmanager may lack a firing alert of its group. A *hold* is the time within which
+//! Alertmanager flushes any group: a little over `group_interval`.
 
 pub(super) mod late;
 pub(super) mod ledger;

@@ -3,6 +3,10 @@
 //!
 //! The forwarder queues only alert IDs. It gets them from pushes and from [`Engine::backlog`], and asks
 //! [`Engine::batch`] for their latest states just before each request. So an old state never follows a newer one.
+//!
+//! A *destination* is one Alertmanager. A *refill* resends the firing alerts to one that has
+//! restarted. An *event* is an alert that no rule engine resends, such as a cron job's. The
+//! *backup* is the receiver that tocsin pages when Alertmanager does not.
 
 use std::sync::Arc;
 
@@ -64,7 +68,8 @@ impl Engine {
         self.unwritten_records.extend(record::outcomes(now, destination, &recorded, &excused));
     }
 
-    /// Returns the unnoticed firings since the previous call.
+    /// Returns the firings since the previous call that ended before any Alertmanager accepted
+    /// them.
     pub(crate) fn take_unnoticed(&mut self) -> Option<Unnoticed> {
         self.ledger.unnoticed.take()
     }

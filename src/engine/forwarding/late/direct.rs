@@ -1,8 +1,13 @@
-//! Skips late delivery for a firing that Prometheus has evidently delivered itself.
+//! Skips late delivery for a firing that Prometheus has evidently delivered itself. *Late delivery*
+//! sends a firing that ended during an outage afterwards, so that it still pages.
 //!
-//! Suppose that a network policy blocks only tocsin, while Prometheus still reaches Alertmanager. To
-//! tocsin, that looks like an outage, so it would later repeat each page of that time. Prometheus's
-//! counters tell the two apart, as they do for the backup. In doubt, the firing is sent.
+//! Suppose that a network policy blocks only tocsin, while Prometheus still reaches Alertmanager.
+//! To tocsin, that looks like an outage, so it would later repeat each page of that time.
+//! Prometheus's counters tell the two apart. In doubt, the firing is sent.
+//!
+//! A firing is *unflushed* until Alertmanager has had it for a *hold*, which is a little over
+//! `group_interval`. It is *on time* if it arrived as it would have without a fault. A *review*
+//! applies these rules to one Alertmanager.
 
 use super::state::{FlushState, LateStep};
 use crate::engine::engine::Engine;

@@ -8,6 +8,10 @@
 //! So that resolve is sent at once, although other senders may not have resent their alerts, and the
 //! firing follows its flush. That is needless while a peer has kept its log. If another alert of the
 //! group fires, or the resolve had yet to be flushed, the incident is open anyway.
+//!
+//! A resolve is *lost* if the Alertmanager has restarted since it got it. A *review* is the regular
+//! decision what one Alertmanager still needs. An *entry* is one item of `alerting.alertmanagers`,
+//! whose Alertmanagers are replicas.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -3,6 +3,10 @@
 //! An incident stays open if Alertmanager restarts before it has flushed the end and saved its notification
 //! log. So tocsin tracks each end until then, and sends it again if needed. `resolves` has those rules, and
 //! `earlier` has the ones for an alert that fires again meanwhile. None of this state is stored.
+//!
+//! An end is *repeated* in case a frozen Alertmanager applies an old firing after it. A script's is
+//! also *renewed*, which means sent once more after its flush was due. A *review* is the regular
+//! decision what one Alertmanager still needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

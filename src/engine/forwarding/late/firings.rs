@@ -1,8 +1,9 @@
 //! Updates the [`FlushState`] of a firing after each push, response and restart of an Alertmanager.
 //!
-//! Suppose that a firing waits 4m in tocsin's queue, is accepted, and ends 10s later, before its group's
-//! flush. Without the fault it would have paged, so it is delivered late. A firing that was *on time* and
-//! ends just as soon is not, because it would not have paged without tocsin either.
+//! Suppose that a firing waits 4m in tocsin's queue, is accepted, and ends 10s later, before its
+//! group's flush. Without the fault it would have paged, so it is delivered *late*: tocsin sends it
+//! as firing although it has ended. A firing that was *on time* and ends just as soon is not,
+//! because it would not have paged without tocsin either.
 //!
 //! A firing is on time if it is accepted within 10s, with no failed request in between, by a process whose
 //! start delay has ended. A late alert keeps its group alive for two *holds*, each a little over
@@ -10,6 +11,10 @@
 //!
 //! A late firing is not sent over another sender's. But that one may be just as stale, as when a frozen
 //! Alertmanager has applied the old pushes of both tocsins of a pair. So the hold runs all the same.
+//!
+//! A firing is *unflushed* until an Alertmanager has had it for a hold. An *entry* is one item of
+//! `alerting.alertmanagers`, whose Alertmanagers are replicas. An *event* is an alert that no rule
+//! engine resends, such as a cron job's.
 
 use std::time::Duration;
 

@@ -1,9 +1,10 @@
 //! Works out which alerts inhibit which at an Alertmanager, from its rules and the alerts in tocsin's store.
 //!
-//! Late delivery needs that twice. A firing that was inhibited throughout would not have paged, so it is not
-//! sent late. And an inhibitor that is sent late mutes its targets although it has ended, so those must be
-//! sent for longer. A *source* is the inhibiting alert, as in Alertmanager's configuration. Alerts that
-//! bypass tocsin are unknown here.
+//! A firing that ended during an outage is sent afterwards, or *late*, so that it still pages. That
+//! needs the inhibitions twice. A firing that was inhibited throughout would not have paged, so it
+//! is not sent late. And an inhibitor that is sent late mutes its targets although it has ended, so
+//! those must be sent for longer. A *source* is the inhibiting alert, as in Alertmanager's
+//! configuration. Alerts that bypass tocsin are unknown here.
 
 use std::collections::HashMap;
 

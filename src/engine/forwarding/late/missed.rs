@@ -1,8 +1,9 @@
 //! Recognizes a firing that tocsin first learns of from its resolve.
 //!
-//! Suppose that a rule's alert fires and ends while tocsin is down, or rejects its sender's password.
-//! The rule engine resends the resolve for 15m, with both times. If tocsin is its only path, no one
-//! has been paged, so the firing is delivered late.
+//! Suppose that a rule's alert fires and ends while tocsin is down, or rejects its sender's
+//! password. The rule engine resends the resolve for 15m, with both times. If the rule engine
+//! reaches Alertmanager only through tocsin, its *only path*, no one has been paged. So tocsin
+//! sends the alert as firing, although it has ended, and then resolves it.
 //!
 //! That must not happen for a firing that had another path. Otherwise switching Prometheus over to
 //! tocsin would page again for its last 15m. A script's resolve does not prove that anything fired, so

@@ -6,6 +6,9 @@
 //! - tocsin resends the scripts' alerts and the late firings once a minute, as a rule engine does with its own.
 //! - No firing counts as on time. So one that ends before its flush is certain is sent again, as a late firing.
 //! - No incident counts as closed, so a restart that shows later still leads to its resolve.
+//!
+//! A firing is *on time* if it reached Alertmanager as it would have without a fault. A *late* one
+//! has ended, and is sent as firing anyway so that it still pages.
 
 use super::resolves::REPEAT_INTERVAL;
 use super::state::{FlushState, LateStep};

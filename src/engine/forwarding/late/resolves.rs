@@ -25,6 +25,11 @@
 //! A reload drops a resolve that Alertmanager has collected and not yet flushed, and nothing shows a
 //! reload. A rule engine's resends repair that. A script's resolve is *renewed* instead: it is sent once
 //! more after the flush was due, unless a newer firing is listed.
+//!
+//! A *review* is the regular decision what one Alertmanager still needs. A *hold* is the time
+//! within which it flushes any group. A *late inhibitor* has ended during an outage, and is sent as
+//! firing afterwards so that it still pages. An *event* is an alert that no rule engine resends,
+//! such as a script's.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -8,6 +8,11 @@
 //! A late alert that inhibits others mutes them during its hold, although it has ended. So it is sent only
 //! briefly if its flush is certain. Otherwise the targets that still fire are flushed first, and each alert
 //! that it mutes is tracked until a flush after its hold.
+//!
+//! This decision is the *review*, which runs for one Alertmanager at a time. A firing is
+//! *unflushed* until an Alertmanager has had it for a hold. An *entry* is one item of
+//! `alerting.alertmanagers`, whose Alertmanagers are replicas. The *gate* makes a resolve wait
+//! while an Alertmanager may lack a firing alert of its group.
 
 use std::time::Duration;
 
@@ -231,7 +236,6 @@ impl Ledger {
 
         // The Alertmanager may also have one whose resolve waits, for the gate or for its own hold.
         let unsent = own.unflushed.iter().filter(|(_, it)| it.flush_state == FlushState::Unsent);
-        // The Alertmanager may also have one whose resolve waits, for the gate or for its own hold.
         let unsent = unsent.filter_map(|(slot, _)| Some((*slot, alerts.at(*slot)?)));
         let waiting = unsent.filter(|(slot, it)| {
             own.progress(*slot).has_end() && self.ended_late(now, index, *slot, it).is_some()

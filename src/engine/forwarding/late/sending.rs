@@ -4,6 +4,10 @@
 //! which pages no one. So the alert is sent as firing, marked with its real end, and its resolve
 //! follows after a *hold*: a little over `group_interval`, so that a flush falls within it. Nothing is late
 //! while a replica works that had the firing on time.
+//!
+//! A firing is *unflushed* until an Alertmanager has had it for a hold. The *review* decides
+//! whether it is worth sending. The *gate* makes a resolve wait while an Alertmanager may lack a
+//! firing alert of its group. An *open-ended event* is a script's alert without `endsAt`.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -3,6 +3,10 @@
 //! Suppose that `a` and `b` fire in one group, and Alertmanager restarts. If it got the resolve of `a` first,
 //! it would close the incident. So `b` is *awaited*, and the gate holds the resolves of its group until
 //! Alertmanager has accepted `b`, or `b` has ended.
+//!
+//! A resolve is *stale* if it is so old that only tocsin would still send it. A *refill* resends
+//! the firing alerts to an Alertmanager that has restarted. An alert is *restored* if it was read
+//! from disk at startup, and has not been pushed since.
 
 use std::collections::HashMap;
 

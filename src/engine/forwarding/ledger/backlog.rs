@@ -4,6 +4,10 @@
 //! of one request. Firing alerts go before resolves, because a resolve that overtakes a firing alert of its
 //! group closes the incident. For the same reason, both leave out the resolves that the [gate](super::gate)
 //! holds. An alert that has ended without paging is sent as firing instead: see `late::sending`.
+//!
+//! A *destination* is one Alertmanager, and an *entry* is its item of `alerting.alertmanagers`. An
+//! *event* is an alert that no rule engine resends, such as a script's. It is *open-ended* if it
+//! has no `endsAt`. A *refill* resends the firing alerts to an Alertmanager that has restarted.
 
 use std::sync::Arc;
 

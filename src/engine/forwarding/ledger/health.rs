@@ -1,7 +1,11 @@
 //! Whether an Alertmanager accepts tocsin's requests, and since when it has not. None of this is stored.
 //!
-//! A frozen Alertmanager keeps its alerts and flushes none. So time that an alert has spent there during an
-//! outage does not show that it has paged. [`Health`] remembers each outage until `late` has reviewed it.
+//! A frozen Alertmanager keeps its alerts and flushes none. So time that an alert has spent there
+//! during an outage does not show that it has paged. [`Health`] remembers each outage until `late`
+//! has *reviewed* it, which starts the wait for those flushes again.
+//!
+//! A firing is *on time* if it reached Alertmanager as it would have without a fault. One that is
+//! not, and ends before its flush, is sent again.
 
 use std::time::Duration;
 

@@ -1,5 +1,9 @@
 //! The forwarding ledger: what is pending for each Alertmanager, and what it has accepted.
 //!
+//! Prometheus drops an alert if its request fails, and relies on the next resend. A script's alert
+//! has none, and neither has a firing that ends meanwhile. So tocsin remembers what each
+//! Alertmanager lacks, and retries it.
+//!
 //! A *destination* is one Alertmanager of one *entry*, which is an item of `alertmanagers` in `prometheus.yml`.
 //! Each destination has a [`Progress`] for each stored alert, and a [`Balance`]. A *change* is an
 //! alert firing or resolving. It is pending from the push until it gets exactly one outcome, so

@@ -2,6 +2,10 @@
 //!
 //! A *change* is an alert firing or resolving. The [`Balance`] counts each one as pending, and then under
 //! exactly one outcome, such as delivered. An alert's *slot* is its index in the alert store.
+//!
+//! A firing is *unflushed* until the Alertmanager has had it for a *hold*, a little over
+//! `group_interval`. It is *on time* if it arrived as it would have without a fault. An *event* is
+//! an alert that no rule engine resends, such as a script's.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

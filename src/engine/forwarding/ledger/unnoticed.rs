@@ -1,5 +1,8 @@
-//! Collects the names of the firings that ended before any Alertmanager accepted them, for a warning in the
-//! log. This is not stored.
+//! Collects the names of the firings that ended before any Alertmanager accepted them, for a
+//! warning in the log. Such a firing is *unnoticed*: it has paged no one. This is not stored.
+//!
+//! An *entry* is one item of `alerting.alertmanagers`. Its Alertmanagers are replicas, so it is
+//! enough that one has accepted the firing.
 
 use std::collections::BTreeSet;
 
