@@ -1,4 +1,10 @@
-//! The counters behind the pipeline's metrics, and whether each integration is failing.
+//! The counters behind the built-in Alertmanager's notification metrics, and whether each
+//! integration is failing.
+//!
+//! A counter cannot show that a pager is broken at present. So each integration also has its
+//! *streak*: the failed requests since its last success. A *receiver test* is a synthetic
+//! notification, and counts toward the streak too. In *shadow mode*, tocsin decides everything but
+//! sends no notification.
 
 mod failing;
 

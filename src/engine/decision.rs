@@ -28,7 +28,7 @@ pub enum DecisionReason {
     Peers,
     /// Too many requests are in flight.
     SendQueue,
-    /// The backup leaves the alert to the Alertmanagers.
+    /// The alert does not need the backup, as while an Alertmanager can still deliver it.
     Covered,
     /// The integration's incident is still open, and lists the alert as firing.
     AlreadyNotified,
@@ -40,7 +40,8 @@ pub enum DecisionReason {
     Unmuted,
     /// The notification log has no entry for the group, although the alert was notified.
     LogExpired,
-    /// The one repeat of the backup's page in an outage.
+    /// The one repeat of the backup's page in an outage, after a cut-off Alertmanager has falsely
+    /// resolved its own incident.
     Reminder,
     /// An alert that matches `--delivery.fallback-on` is firing.
     FallbackOn,

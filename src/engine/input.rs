@@ -1,10 +1,19 @@
 //! The engine's input, and the result of handling it.
 //!
+//! The engine does no I/O, so everything that happens reaches it as an [`Input`]: a push, an
+//! Alertmanager's response, a reload. The journal records those that change durable state, and a
+//! restart replays them.
+//!
 //! An *entry* is one item of `alerting.alertmanagers`, with the Alertmanagers that it discovers.
 //! The *backup* is the receiver that tocsin pages when Alertmanager does not. To *confirm* a
 //! delivery, tocsin reads the Alertmanagers' notification logs in *rounds*. The *polled* rule
 //! engine is that of `--prometheus.url`. An *event* is an alert that no rule engine resends, such
 //! as a cron job's.
+//!
+//! A *destination* is one Alertmanager, and the *forwarder* is the task that sends to it. *Local
+//! delivery* is the built-in Alertmanager, and its *plan* is the compiled configuration. The
+//! *timeout grace* keeps an alert firing after its `endsAt`, in case its rule engine is only
+//! restarting.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -50,9 +59,9 @@ pub enum Input {
     /// The polled rule engine no longer has these alerts, and no one else sends them. So their
     /// timeout grace ends, unless they have been pushed since the state with this sequence number.
     GraceEnded(Vec<(AlertId, Sequence)>),
-    /// A person has resolved these alerts. This follows their push.
+    /// A person has resolved these alerts. This input follows the push of their resolves.
     Withdrawn(Vec<AlertId>),
-    /// Who may end these alerts. This follows their push.
+    /// The client or the job's run that may resolve each of these alerts. This follows their push.
     Claimed(Vec<(AlertId, Claim)>),
     /// The complete list of Alertmanagers. An `alertmanagers` entry that has discovered none is
     /// listed with an empty URL.
@@ -110,7 +119,8 @@ pub enum Input {
     PolledSender {
         name: Option<Box<str>>,
     },
-    /// The polled rule engine's rules have been read. It is not recorded.
+    /// The polled rule engine's rules have been read, which shows those that always fire, such as
+    /// `Watchdog`. The journal does not record this.
     ConstantRules(ConstantRules),
     /// An `alertmanager.yml` was loaded.
     PlanApplied(Arc<Plan>),
@@ -194,7 +204,8 @@ pub enum DeliveryInput {
     SilenceOwners(Vec<(SmolStr, BTreeSet<EntryKey>)>),
     /// What else tocsin has learned about where silences come from.
     SilenceNote(SilenceNote),
-    /// With a backup: alerts have become overdue at an entry, or have ceased to be.
+    /// With a backup: alerts have become overdue at an entry, or have ceased to be. An alert is
+    /// *overdue* if Alertmanager has not delivered it by its deadline.
     Overdue(OverdueChanges),
     /// With a backup: what else a round of confirmation has learned.
     Evidence(Box<EvidenceChanges>),
@@ -202,7 +213,8 @@ pub enum DeliveryInput {
     FailingPagers(FailingPagers),
     /// These alerts have timed out, and their rules show that they have ended.
     TimeoutsConfirmed(Vec<AlertId>),
-    /// Turns the recording of each firing's facts on or off.
+    /// Turns the recording of each firing's facts on or off: its routes and deliveries, which show
+    /// whether it paged.
     HasOutcomes(bool),
     /// What a round of confirmation has learned about those firings.
     Facts(FactChanges),

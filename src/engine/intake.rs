@@ -4,9 +4,15 @@
 //! and resolve falsely. Intake therefore adds a *grace*, by which an alert keeps firing after its
 //! `endsAt`: 15m by default.
 //!
+//! An alert *fires only by the grace* between its sender's `endsAt` and the extended one.
+//!
 //! By default, the Alertmanagers get the longer `endsAt` only if tocsin is the alert's *only path*,
 //! which means that its sender does not also push to them. The *polled* rule engine is that of
 //! `--prometheus.url`.
+//!
+//! The *plan* is the compiled configuration of tocsin's own routes. *Local routes* get every alert,
+//! while the *backup* gets only those for which Alertmanager does not page. A *shadow* sends no
+//! notification. A *relayed* alert has come through another tocsin.
 
 use std::sync::Arc;
 
@@ -27,8 +33,9 @@ use crate::engine::store::ends::Audience;
 use crate::model::{Accepted, Alert, AlertId, Change, Sequence, Timestamp, Timing};
 
 impl Engine {
-    /// Removes the alerts that their sender resends soon from a push that may be old. Returns true if
-    /// it had any.
+    /// For a push that may be old: removes the alerts that their sender will resend soon. An old
+    /// firing alert whose `endsAt` has passed would read as a resolve. Returns true if any was
+    /// removed.
     pub fn drop_resent(&self, now: Timestamp, alerts: &mut Vec<Alert>) -> bool {
         let count = alerts.len();
         if self.will_be_resent(now, alerts) {
@@ -186,8 +193,9 @@ impl Engine {
         new.grace = Grace { scope, ..Grace::NONE }.with_length(grace);
     }
 
-    /// The firing whose end an expired push moves forward. That is a resend that has waited in its
-    /// sender's queue, or else a resolve, which Prometheus soon repeats unchanged.
+    /// The stored firing alert whose `endsAt` is earlier than that of the `expired` push. Such a
+    /// push is a resend that has waited in its sender's queue, or else a resolve, which Prometheus
+    /// soon repeats unchanged.
     fn extended_firing(&self, expired: &Alert) -> Option<&StoredAlert> {
         self.alerts.get(&expired.labels).filter(|stored| {
             stored.origin == Origin::RuleEngine
@@ -257,7 +265,8 @@ impl Engine {
         self.delivery.plan.as_ref().is_some_and(|plan| !plan.options().shadow)
     }
 
-    /// Sets the senders whose Watchdog is watched. Their timeouts would report a death twice.
+    /// Sets the senders whose death tocsin detects by their missing `Watchdog` alert. Raising
+    /// `RuleEngineSilent` for their timeouts too would report it twice.
     pub(crate) fn set_senders_with_watchdog<'a>(&mut self, names: impl Iterator<Item = &'a str>) {
         self.rule_engines.with_watchdog = names.map(Box::from).collect();
     }

@@ -6,6 +6,10 @@
 //!
 //! Comparing 10,000 alerts with a new silence can take seconds. That work is done in slices, and a
 //! group whose alerts are not done yet is postponed.
+//!
+//! *Local delivery* is the built-in Alertmanager. The *backup* is the receiver that tocsin pages
+//! when Alertmanager does not. After a crash, tocsin replays the journal's records to rebuild its
+//! state.
 
 use std::time::Duration;
 
@@ -102,7 +106,8 @@ impl Engine {
         self.debug_assert_invariants();
     }
 
-    /// Records a sweep that may have found a lost event. A replay would date that to a later sweep.
+    /// Records a sweep that may have found a lost event: a one-off alert that no Alertmanager got
+    /// in time. A replay would otherwise date the loss to a later sweep.
     fn record_losses(&mut self, swept_before: Timestamp, now: Timestamp) {
         if self.swept_at > swept_before
             && self.ledger.lost_events().values().any(|lost| lost.at > swept_before)

@@ -1,5 +1,8 @@
-//! Reports of the engine's decisions, from which the history and the debug log are written. They
-//! never influence a decision, and are not built while reporting is off.
+//! Reports of the engine's decisions, from which the history and the debug log are written.
+//!
+//! The engine keeps only its present state, so it cannot say tomorrow why an alert did not page
+//! tonight. It therefore reports each decision when it makes it. Reports never influence a
+//! decision, and are not built while reporting is off.
 //!
 //! A firing's *facts* are what is recorded of its routes and deliveries. The *plan* is the compiled
 //! configuration. The *event recorder* is Alertmanager's feature of that name.
@@ -209,7 +212,7 @@ pub struct NotifyRequest {
     pub is_after_acknowledgement: bool,
     /// Whether tocsin is standing in for the Alertmanagers (`--delivery.local=fallback`).
     pub backup: bool,
-    /// Why it does so for the alerts that the request is sent for. Only set while it is in flight.
+    /// Why the request's alerts need the backup. Only set while the request is in flight.
     pub fallback_reason: String,
     /// The number of this attempt, from 1.
     pub attempts: u32,
@@ -259,9 +262,9 @@ pub(crate) struct Reports {
     /// Reports up to this time are discarded.
     pub(super) after: Timestamp,
     waiting: Vec<(Timestamp, Report)>,
-    /// Nearly every alert causes one, so they share a report.
+    /// Nearly every alert causes a decision, so the decisions share one report.
     decisions: Vec<FiringDecision>,
-    /// Likewise.
+    /// The facts share one report too.
     facts: Vec<RecordedFacts>,
 }
 
