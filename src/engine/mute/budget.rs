@@ -136,7 +136,7 @@ impl WorkSlice {
 
 impl fmt::Debug for WorkBudget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Shares")
+        f.write_str("WorkBudget")
     }
 }
 
