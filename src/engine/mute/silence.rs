@@ -30,7 +30,7 @@ use crate::engine::stopwatch::Stopwatch;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, LabelSet, Silence, SilenceState, Timestamp, statepb};
 
-/// The memory limit for all silences and their regexes. `docs/limitations.md` says how many
+/// The memory limit for all silences and their regexes. `docs/reference/size-limits.md` says how many
 /// fit.
 const MAX_SILENCES_BYTES: usize = 128 << 20;
 
