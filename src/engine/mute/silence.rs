@@ -30,8 +30,8 @@ use crate::engine::stopwatch::Stopwatch;
 use crate::engine::store::alerts::{AlertSlot, Alerts};
 use crate::model::{AlertId, LabelSet, Silence, SilenceState, Timestamp, statepb};
 
-/// The memory limit for all silences and their regexes. `docs/reference/size-limits.md` says how many
-/// fit.
+/// The memory limit for all silences and their regexes. `docs/reference/size-limits.md` says how
+/// many fit.
 const MAX_SILENCES_BYTES: usize = 128 << 20;
 
 /// Why a silence was rejected. Where Alertmanager has the same error, the message is the same.
