@@ -48,15 +48,18 @@ impl GateCheck<'_> {
         .or_else(|| overtakes.then_some(GateReason::Backlog))
     }
 
-    /// If it has restarted, the other senders have yet to resend. If it has not, it still
-    /// has the inhibitors, so their resolves must not wait. Only the configuration shows which those are.
+    /// If it has restarted, the other senders have yet to resend. If it has not, it still has its inhibitors,
+    /// so their resolves must not wait. Without the configuration, any alert may be one.
     fn may_be_stale(&self, slot: AlertSlot, resolve: &StoredAlert) -> bool {
         let state = &self.ledger.destinations[self.index];
-        let routing = self.ledger.routing(state.destination.set);
+        let may_end_inhibition = || {
+            let routing = self.ledger.routing(state.destination.set);
+            state.is_pending(slot)
+                && state.progress(slot).is_open()
+                && (routing.plan.is_none() || routing.is_inhibitor(&resolve.alert.labels))
+        };
         self.may_have_restarted_at.is_some_and(|at| {
-            routing.plan.is_some()
-                && self.ledger.is_stale(state, at, slot, resolve)
-                && !(state.is_pending(slot) && routing.is_inhibitor(&resolve.alert.labels))
+            self.ledger.is_stale(state, at, slot, resolve) && !may_end_inhibition()
         })
     }
 

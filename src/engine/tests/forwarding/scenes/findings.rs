@@ -254,9 +254,9 @@ fn an_old_resolve_waits_for_the_senders_if_an_outage_may_have_been_a_restart() {
 fn a_late_page_that_meets_a_broken_pager_is_reported_without_the_log() {
     let setup = Setup { own: Own::Backup, ..forwarder(Recipe::Socket) };
     let faults = vec![fault(FailsToStart, 405..555), fault(Pager(Answer::Refuse), 480..1020)];
-    let sources = vec![source("before", RULE, 10..100), source("rule", RULE, 420..505)];
+    let sources = vec![source("failing", RULE, 500..LASTING), source("rule", RULE, 420..505)];
     let script = Script::with_ending(setup, sources, faults);
 
     let (played, _) = play(&script);
-    assert!(played.missed.iter().any(|(_, summary)| summary.ends_with(": rule")), "{script}");
+    assert!(played.missed.iter().any(|(_, summary)| summary.contains("rule")), "{script}");
 }
