@@ -48,10 +48,11 @@ impl Ledger {
             others.filter(is_due_firing).map(|(_, stored)| stored.changed).min()
         });
 
-        // Only the status tells an outage from a restart.
-        let may_have_restarted_at =
-            Some(to.healthy_since).filter(|at| to.lacks_status && now < *at + RESEND_TIME);
-        GateCheck { ledger: self, index, now, holds_all, earliest_firing, may_have_restarted_at }
+        // Only the status tells an outage from a restart. After a known one, an outage keeps the others from resending.
+        let may_lack_others = to.lacks_status || state.gate.awaits_other_senders(now);
+        let returned_at =
+            Some(to.healthy_since).filter(|at| may_lack_others && now < *at + RESEND_TIME);
+        GateCheck { ledger: self, index, now, holds_all, earliest_firing, returned_at }
     }
 
     fn lacks_firing(

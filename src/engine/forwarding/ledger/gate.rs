@@ -6,7 +6,7 @@
 //! | [`GateReason`] | Holds | Until | At most |
 //! |---|---|---|---|
 //! | `Restart` | The resolves that share a group with an alert that it has lost | It has accepted or rejected those | 15m |
-//! | `OtherSenders` | The resolves that are no news, unless their alerts are always alone in their groups | Those senders have resent | 2m30s |
+//! | `OtherSenders` | The resolves that are no news, unless their alerts are always alone in their groups | Those senders have resent | 2m30s without a failed request |
 //! | `Return` | Like `Restart`, for the alerts that it has missed | Likewise | 25s after the return |
 //! | `UnknownProcess` | All resolves | Its status is read | 25s: see `src/forward/identity.rs` |
 //! | | After a failed request or a new address, those of `OtherSenders` | Likewise | 2m30s |
@@ -86,6 +86,13 @@ impl Gate {
         self.stale_until = (since - Duration::from_nanos(1)).max(failed_at);
         self.resent_by = self.resent_by.max(since + RESEND_TIME);
         self.close(GateReason::OtherSenders, self.resent_by);
+    }
+
+    /// What has failed a request may keep the other senders from resending too, so their time begins again.
+    pub(super) fn on_failed_request(&mut self, now: Timestamp) {
+        if self.awaits_other_senders(now) {
+            self.resent_by = now + RESEND_TIME;
+        }
     }
 
     pub(super) fn awaits_other_senders(&self, now: Timestamp) -> bool {

@@ -21,8 +21,8 @@ pub(super) struct GateCheck<'a> {
     pub(super) holds_all: Option<GateReason>,
     /// The earliest pending firing that the request lacks.
     pub(super) earliest_firing: Option<Sequence>,
-    /// Set if its status cannot be read, and it has just been discovered or has just failed a request.
-    pub(super) may_have_restarted_at: Option<Timestamp>,
+    /// When it was discovered or has last failed a request, if it may still lack the other senders' alerts.
+    pub(super) returned_at: Option<Timestamp>,
 }
 
 impl GateCheck<'_> {
@@ -44,23 +44,24 @@ impl GateCheck<'_> {
             .filter(|it| self.ledger.lacks_group(self.index, stored) && !is_released(*it)))
         .or_else(|| self.holds_all.filter(|_| !self.mutes_too_long(slot, stored)))
         .or_else(|| is_stale.then_some(GateReason::OtherSenders))
-        .or_else(|| self.may_be_stale(slot, stored).then_some(GateReason::UnknownProcess))
+        .or_else(|| self.holds_after_return(slot, stored))
         .or_else(|| overtakes.then_some(GateReason::Backlog))
     }
 
-    /// If it has restarted, the other senders have yet to resend. If it has not, it still has its inhibitors,
-    /// so their resolves must not wait. Without the configuration, any alert may be one.
-    fn may_be_stale(&self, slot: AlertSlot, resolve: &StoredAlert) -> bool {
-        let state = &self.ledger.destinations[self.index];
-        let may_end_inhibition = || {
-            let routing = self.ledger.routing(state.destination.set);
-            state.is_pending(slot)
-                && state.progress(slot).is_open()
-                && (routing.plan.is_none() || routing.is_inhibitor(&resolve.alert.labels))
-        };
-        self.may_have_restarted_at.is_some_and(|at| {
-            self.ledger.is_stale(state, at, slot, resolve) && !may_end_inhibition()
-        })
+    /// The other senders have yet to resend, so a resolve from before the return waits. But the Alertmanager may
+    /// still have an inhibitor, whose resolve must not. Without the configuration, any alert may be one.
+    fn holds_after_return(&self, slot: AlertSlot, resolve: &StoredAlert) -> Option<GateReason> {
+        let (state, returned_at) = (&self.ledger.destinations[self.index], self.returned_at?);
+        let routing = self.ledger.routing(state.destination.set);
+        let may_end_inhibition = state.is_pending(slot)
+            && state.progress(slot).is_open()
+            && (routing.plan.is_none() || routing.is_inhibitor(&resolve.alert.labels));
+        if may_end_inhibition || !self.ledger.is_stale(state, returned_at, slot, resolve) {
+            return None;
+        }
+
+        let has_restarted = state.gate.awaits_other_senders(self.now);
+        Some(if has_restarted { GateReason::OtherSenders } else { GateReason::UnknownProcess })
     }
 
     /// An Alertmanager that times out may still apply each request, and then mutes this inhibitor's targets.

@@ -303,8 +303,13 @@ impl Ledger {
         accepted: bool,
     ) {
         let Some(index) = self.index_of(to) else { return };
-        let health = &mut self.destinations[index].health;
-        if accepted { health.on_accepted(now) } else { health.on_failed(now) }
+        let state = &mut self.destinations[index];
+        if accepted {
+            state.health.on_accepted(now);
+        } else {
+            state.health.on_failed(now);
+            state.gate.on_failed_request(now);
+        }
     }
 
     /// Records for the backup that no destination has accepted an alert's latest push.
