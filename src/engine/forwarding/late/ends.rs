@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::inhibitions::Muting;
 use crate::engine::store::alerts::AlertSlot;
 use crate::model::{FiringEnd, Sequence, Timestamp};
 
@@ -23,6 +24,8 @@ pub(in crate::engine::forwarding) struct Ends {
     /// The alerts whose end this process or an earlier one has flushed.
     flushed: BTreeSet<AlertSlot>,
     repeated_at: Timestamp,
+    /// That of the last review.
+    muting: Muting,
 }
 
 impl Ends {
@@ -46,6 +49,14 @@ impl Ends {
     /// The alert fires again. Returns true if its previous end was flushed.
     pub(super) fn take_flushed(&mut self, slot: AlertSlot) -> bool {
         self.flushed.remove(&slot)
+    }
+
+    /// An event's timeout counts only from the next accepted request, which may be the one that ends the
+    /// inhibitor's hold. So a mute is kept for the next review, or that end would pass for flushed.
+    pub(super) fn with_recent_mutes(&mut self, now: Timestamp, mut muting: Muting) -> Muting {
+        muting.extend(&self.muting, now);
+        self.muting.clone_from(&muting);
+        muting
     }
 
     /// Returns true once per `interval`.
@@ -77,7 +88,7 @@ impl Ends {
     pub(in crate::engine::forwarding) fn set_clock_back(&mut self, by: Duration) {
         self.latest.values_mut().for_each(|it| it.set_clock_back(by));
         self.earlier.values_mut().for_each(|it| it.set_clock_back(by));
-        self.repeated_at = Timestamp::ZERO;
+        (self.repeated_at, self.muting) = (Timestamp::ZERO, Muting::default());
     }
 }
 

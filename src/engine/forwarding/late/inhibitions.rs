@@ -127,7 +127,7 @@ impl<'a> Inhibitions<'a> {
 }
 
 /// Until when late inhibitors mute their targets.
-#[derive(Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Muting(HashMap<InhibitKey, Timestamp>);
 
 impl Muting {
@@ -138,6 +138,13 @@ impl Muting {
     pub(super) fn add(&mut self, routing: &Routing, source: &LabelSet, until: Timestamp) {
         for key in routing.inhibit_keys(source, Side::Source) {
             self.0.entry(key).and_modify(|it| *it = until.max(*it)).or_insert(until);
+        }
+    }
+
+    /// Adds what is still running of an `earlier` review's.
+    pub(super) fn extend(&mut self, earlier: &Self, now: Timestamp) {
+        for (key, until) in earlier.0.iter().filter(|(_, until)| now < **until) {
+            self.0.entry(*key).or_insert(*until);
         }
     }
 

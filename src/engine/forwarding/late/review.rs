@@ -82,6 +82,8 @@ impl Engine {
         let muting = self.ledger.muting(now, index, &self.alerts);
         let steps = self.ledger.postpone_muted(index, &muting, &self.alerts);
         self.record_late(now, steps);
+
+        let muting = self.ledger.destinations[index].ends.with_recent_mutes(now, muting);
         let timeouts = &self.delivery.timeouts;
         let steps = self.ledger.review_ends(now, index, to, &muting, (&self.alerts, timeouts));
         self.record_late(now, steps);
