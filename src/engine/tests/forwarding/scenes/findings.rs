@@ -10,7 +10,7 @@ use crate::engine::tests::forwarding::search::setup::{Own, Recipe, Setup};
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::simulation::notifier::Downtime;
 use crate::engine::tests::world::Disturbance::{
-    ChangedPassword, ClockSetBack, FailsToStart, Freeze, Link, NotDiscovered, Outage, Pager,
+    ChangedPassword, ClockSetBack, Crash, FailsToStart, Freeze, Link, NotDiscovered, Outage, Pager,
     QuickRestart, Reboot, RemovedRules, Replace, RuleEngineRestart, Tocsin,
 };
 use crate::engine::tests::world::{Condition, Episode, Order, Response, Skew};
@@ -259,4 +259,26 @@ fn a_late_page_that_meets_a_broken_pager_is_reported_without_the_log() {
 
     let (played, _) = play(&script);
     assert!(played.missed.iter().any(|(_, summary)| summary.contains("rule")), "{script}");
+}
+
+#[test]
+fn a_crash_just_after_a_resolves_flush_does_not_swallow_the_next_page() {
+    let setup = Setup { maintenance_at: 435, ..forwarder(Recipe::Socket) };
+    let flapping = Source { firings: vec![420..445, 565..LASTING], ..source("rule", RULE, 0..0) };
+    assert_harmless(setup, &[flapping], &[fault(Crash, 500..665)]);
+}
+
+#[test]
+fn a_resolve_waits_for_the_other_senders_if_an_outage_follows_a_restart() {
+    let faults = [fault(QuickRestart, 740..740), blocked(Response::Timeout, 780..1800)];
+    let sources = joining(Kind::Job, RULE, 420..435);
+    assert_harmless(with_default_timers(Recipe::Pair), &sources, &faults);
+}
+
+#[test]
+fn a_target_that_timed_out_behind_a_late_inhibitor_is_resolved() {
+    let sources =
+        [inhibitor(Kind::Shortened, 420..445), Source { kind: EVENT, ..target(240..540) }];
+    let faults = [fault(Link(Condition::FailsBadAlert(Response::Timeout)), 425..575)];
+    assert_harmless(forwarder(Recipe::Port), &sources, &faults);
 }
