@@ -8,7 +8,7 @@
 //! | What do the senders push? | `senders`, `rule_engine` |
 //! | What do the pagers receive? | `run` |
 //! | What is a harm? | `checker` |
-//! | Which harms are no fault of tocsin's? | `exemptions` |
+//! | Which harms are no fault of tocsin's? | `exemptions`, `luck` |
 //! | How often may each be tolerated? | `totals` |
 //! | Does the checker notice a harm? | `tampering` |
 //! | Does an option only add? | `options` |
@@ -23,6 +23,7 @@ mod cast;
 mod check;
 pub(super) mod checker;
 mod exemptions;
+mod luck;
 mod options;
 mod rule_engine;
 pub(super) mod run;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::checker::{check, repeats};
 use super::exemptions::{Cause, cause_of};
+use super::luck::spares_direct_pushes;
 use super::run::Observed;
 use super::script::Script;
 use crate::engine::tests::simulation::ceilings::{Rate, Violations};
@@ -14,6 +15,8 @@ use crate::engine::tests::simulation::ceilings::{Rate, Violations};
 enum Tolerated {
     /// A run in which this exemption has excused a harm.
     Excused(Cause),
+    /// A run with a harm that a second fault has spared the direct pushes.
+    LuckyDirectPushes,
     Repeat,
     ReopenedIncident,
 }
@@ -62,6 +65,9 @@ impl Totals {
         for finding in &check(script, observed) {
             match cause_of(finding).map(Tolerated::Excused) {
                 Some(cause) => drop(causes.insert(cause)),
+                None if spares_direct_pushes(finding) => {
+                    causes.insert(Tolerated::LuckyDirectPushes);
+                }
                 None => lines.push(format!("! {finding}\n")),
             }
         }

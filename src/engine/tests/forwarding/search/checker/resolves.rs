@@ -48,6 +48,12 @@ impl Story<'_> {
         closes(&self.direct) || closes(&self.reference) || !self.direct.is_open_at(closing.at - 1)
     }
 
+    /// Returns true if the firing's incident closes early both through tocsin and with direct pushes.
+    pub(crate) fn closes_on_both_paths(&self, firing: &Range<u64>) -> bool {
+        let closes = |notices| self.early_closings(notices).any(|(_, it)| it == firing);
+        closes(&self.received) && closes(&self.direct)
+    }
+
     /// Returns true if the grace covers all that happens to the alert's rule.
     fn has_grace(&self) -> bool {
         let (setup, Kind::Rule { hold }) = (&self.script.setup, self.source.kind) else {
