@@ -24,6 +24,7 @@ pub(super) enum Cause {
     OldLog,
     LostSilence,
     CollectedTimeout,
+    SlowClock,
     MutedResolve,
     TocsinDown,
     OutlastedValidity,
@@ -46,13 +47,14 @@ const PAGE: &[Harm] = &[Harm::LostPage, Harm::LatePage];
 const OPEN: &[Harm] = &[Harm::OpenIncident, Harm::LostPage];
 
 /// Each with the harms that it may excuse, and the words that begin its entry.
-const CAUSES: [(Cause, &[Harm], &str); 21] = [
+const CAUSES: [(Cause, &[Harm], &str); 22] = [
     (Cause::BrokenPager, PAGE, "Alertmanager accepts the alert, but pages no one"),
     (Cause::FailedResolve, OPEN, "The pager fails during a page or its resolve"),
     (Cause::LostLog, OPEN, "Alertmanager loses its notification log"),
     (Cause::OldLog, PAGE, "A killed Alertmanager restores an old notification log"),
     (Cause::LostSilence, &[Harm::NeedlessPage], "A killed Alertmanager loses its newest silences"),
     (Cause::CollectedTimeout, OPEN, "Alertmanager is reloaded just after an alert has timed out"),
+    (Cause::SlowClock, OPEN, "Alertmanager's clock is behind"),
     (Cause::MutedResolve, OPEN, "The alert ends while Alertmanager mutes it"),
     (
         Cause::TocsinDown,
@@ -141,6 +143,7 @@ impl Cause {
                     && crashes(story, 0, at).next().is_some()
             }
             Self::CollectedTimeout => is_at_pager && times_out_before_reload(story, firing),
+            Self::SlowClock => is_at_pager && pages_for_a_resolve(story, at),
             Self::MutedResolve => {
                 let may_differ =
                     story.direct.is_open_at(at) || story.faults(0, at).next().is_some();
@@ -279,6 +282,16 @@ fn times_out_before_reload(story: &Story<'_>, firing: &Range<u64>) -> bool {
     };
     let mut faults = story.faults(firing.end, recovered_at(story, firing.end + GRACE + VALIDITY));
     story.group().any(times_out) && faults.any(|it| it.disturbance == Disturbance::Reload)
+}
+
+/// Returns true if tocsin has forwarded only the firing's resolve, which has paged before a restart.
+fn pages_for_a_resolve(story: &Story<'_>, at: u64) -> bool {
+    let firing = story.firing_before(at);
+    let mut restarts = story.faults(firing.end, firing.end + story.recovery());
+    matches!(story.script.setup.skew, Skew::Behind(_))
+        && story.direct.is_open_at(at)
+        && story.faults(firing.start, firing.start).any(|it| hides_pushes(it, story.source))
+        && restarts.any(|it| it.disturbance.restarts_alertmanager())
 }
 
 fn hides_status(fault: &Episode) -> bool {
