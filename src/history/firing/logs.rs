@@ -40,6 +40,7 @@ impl Logs {
         if let Some(receiver) = only {
             logs.restrict_to(receiver);
         }
+        logs.notified.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
         logs
     }
 
@@ -115,7 +116,6 @@ impl Logs {
             Some((_, first)) => *first = at.min(*first),
             None => self.notified.push((id.clone(), at)),
         }
-        self.notified.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
     }
 
     fn restrict_to(&mut self, receiver: &str) {

@@ -225,13 +225,17 @@ impl AtReceivers {
             }
         }
 
-        let shown = groups.iter().take(MAX_SENTENCES);
-        let mut all = Vec::from_iter(shown.map(|(_, state, names)| self.words(state, names)));
+        let shown = || groups.iter().take(MAX_SENTENCES);
+        let mut all = Vec::from_iter(shown().map(|(_, state, names)| self.words(state, names)));
         if let Some(more) = groups.len().checked_sub(MAX_SENTENCES).filter(|more| *more > 0) {
             all.push(format!("Other states, not shown: {more}."));
         }
 
-        let is_named = |mute: &Mute| all.iter().any(|text| text.contains(&mute.words));
+        let is_named = |mute: &Mute| {
+            shown().any(
+                |(_, state, _)| matches!(state, TargetState::Muted(it) if it.kind == mute.kind),
+            )
+        };
         if let Some(mute) = self.mute.as_deref().filter(|mute| !is_named(mute)) {
             all.push(format!("The alert is now {}.", mute.words));
         }

@@ -11,7 +11,7 @@ use super::logs::Logs;
 use super::receivers::{AtReceivers, Reach};
 use crate::model::{
     Answer, ConfirmationSubject, FiringFacts, Forwarding, Judgment, LATE_AFTER, Outcome,
-    PageEvidence, PageOutcome, Silence, Tone, name_list,
+    PageOutcome, Silence, Tone, name_list,
 };
 
 /// What has become of a firing. A part is `None` if tocsin lacks that path, or cannot see it.
@@ -74,33 +74,27 @@ impl FiringRecord {
 
     /// The judgment at the pagers, where the JSON has it as `pageOutcome`.
     pub(crate) fn leading_page(&self) -> Option<Judgment<'_>> {
-        let local = self.local.as_ref().filter(|_| self.backup.is_none());
-        leading_page(self.facts()?, local.map(AtReceivers::reach))
+        leading_page(self.facts()?, self.rival())
     }
 
-    /// Returns true if it should have reached someone, and no pager or receiver has got it.
-    pub(crate) fn has_reached_no_one(&self) -> bool {
-        let mut pagers = self.facts().into_iter().flat_map(|facts| &facts.pagers);
-        matches!(self.answer().outcome, Outcome::Missed | Outcome::NotForwarded)
-            && self.local.as_ref().is_none_or(|local| local.reach() == Reach::NoOne)
-            && pagers.all(|page| page.evidence != PageEvidence::Logged)
+    /// Returns true if a local route has notified, and that counts in place of a page.
+    pub(crate) fn is_settled_locally(&self) -> bool {
+        self.rival().is_some_and(|reach| stands_in(reach, self.facts()))
+    }
+
+    /// Whom the local routes have reached. `None` without them, or beside a backup that watches the
+    /// pagers.
+    fn rival(&self) -> Option<Reach> {
+        let is_watched = self.backup.is_some() && self.facts().is_some();
+        self.local.as_ref().filter(|_| !is_watched).map(AtReceivers::reach)
     }
 
     fn local_decides(&self, main: &Side) -> bool {
-        let Some(local) = &self.local else { return false };
-        if self.backup.is_some() && self.facts().is_some() {
-            return false;
-        }
-
-        let is_better = local.outcome().0 < main.outcome;
+        let (Some(local), Some(_)) = (&self.local, self.rival()) else { return false };
         let is_main_unused =
             main.outcome == Outcome::NoPageDue || self.forwarding == Forwarding::Dropped;
-        match local.reach() {
-            Reach::Pager => is_better,
-            // A chat message does not make up for a missed page.
-            Reach::Chat => is_better && main.outcome != Outcome::Missed,
-            Reach::NoOne => is_better && is_main_unused && local.is_due(),
-        }
+        local.outcome().0 < main.outcome
+            && (self.is_settled_locally() || (is_main_unused && local.is_due()))
     }
 
     fn main_side(&self) -> Option<Side> {
@@ -175,15 +169,19 @@ impl FiringRecord {
     }
 }
 
+/// Returns true if the local routes' notifications count in place of the pagers' page.
+fn stands_in(local: Reach, facts: Option<&FiringFacts>) -> bool {
+    match local {
+        Reach::Pager => true,
+        // A chat message does not make up for a missed page.
+        Reach::Chat => facts.is_none_or(|it| it.judge().outcome() != PageOutcome::Missed),
+        Reach::NoOne => false,
+    }
+}
+
 /// The judgment at the pagers, unless the local routes say more. `local` is whom those have reached,
 /// and `None` without them or beside a backup.
 pub(crate) fn leading_page(facts: &FiringFacts, local: Option<Reach>) -> Option<Judgment<'_>> {
-    let page = facts.judge();
-    let leads = match local {
-        None => true,
-        Some(Reach::Pager) => false,
-        Some(Reach::Chat) => page.outcome() == PageOutcome::Missed,
-        Some(Reach::NoOne) => facts.loss().is_some(),
-    };
-    leads.then_some(page)
+    let leads = local.is_none_or(|reach| facts.loss().is_some() && !stands_in(reach, Some(facts)));
+    leads.then(|| facts.judge())
 }

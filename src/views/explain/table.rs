@@ -117,11 +117,10 @@ fn only_local(record: &FiringRecord) -> Option<Row> {
 fn delivered_by_tocsin(record: &FiringRecord) -> Option<Verdict> {
     let has_notified = |part: &&AtReceivers| part.reach() != Reach::NoOne;
     let backup = record.backup.as_ref().filter(has_notified);
-    // Beside a backup, a local notification does not make up for a page.
-    let awaits_page = record.backup.is_some()
-        && record.facts().is_some_and(|facts| facts.judge().outcome() != PageOutcome::NoPageDue);
-    let part =
-        backup.or_else(|| record.local.as_ref().filter(has_notified).filter(|_| !awaits_page))?;
+    let needs_no_page =
+        record.facts().is_some_and(|facts| facts.judge().outcome() == PageOutcome::NoPageDue);
+    let local = record.local.as_ref().filter(|_| record.is_settled_locally() || needs_no_page);
+    let part = backup.or_else(|| local.filter(has_notified))?;
 
     let is_only_logged =
         matches!(part.state(), Some(TargetState::Notified(it)) if !it.is_recorded());

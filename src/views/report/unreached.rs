@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 
 use super::should_page::Paged;
 use crate::history::Activity;
-use crate::model::Timestamp;
+use crate::model::{Outcome, PageEvidence, Timestamp};
 
 /// The alert and the arrival of each such firing.
 pub(super) fn find(activity: &Activity, paged: &[Paged]) -> Vec<(u64, Timestamp)> {
     let mut unreached = BTreeSet::from_iter(activity.not_forwarded.iter().copied());
-    for Paged { firing, .. } in paged {
+    for Paged { firing, answer, .. } in paged {
         let key = (firing.alert, firing.times.accepted_at);
-        if firing.record.has_reached_no_one() {
+        let is_logged = firing.facts.pagers.iter().any(|it| it.evidence == PageEvidence::Logged);
+        if answer.outcome == Outcome::Missed && !is_logged && firing.local.is_empty() {
             unreached.insert(key);
         } else {
             unreached.remove(&key);
