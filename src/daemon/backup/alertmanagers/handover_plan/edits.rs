@@ -120,13 +120,17 @@ impl Edit {
     }
 
     pub(super) fn is_for(&self, target: Target<'_>) -> bool {
-        !(self.local || (self.anonymous && target.has_credentials))
+        self.is_allowed_at(target)
             && self.bases().chain(&self.new).any(|it| covers(it, target.tenant))
+    }
+
+    const fn is_allowed_at(&self, target: Target<'_>) -> bool {
+        !(self.local || (self.anonymous && target.has_credentials))
     }
 
     /// The new silence, if the target may get it.
     pub(super) fn new_for(&self, target: Target<'_>) -> Option<&GettableSilence> {
-        self.new.as_ref().filter(|it| self.is_for(target) && covers(it, target.tenant))
+        self.new.as_ref().filter(|it| self.is_allowed_at(target) && covers(it, target.tenant))
     }
 
     pub(super) fn ends_after(&self, time: Timestamp) -> bool {
