@@ -163,6 +163,8 @@ pub(crate) struct Span {
     pub(crate) texts: ContentLocation,
     /// When the alert's next span arrived, in milliseconds. `i64::MAX` if there is none.
     pub(crate) next_arrival: i64,
+    /// Likewise, when that one began.
+    pub(crate) next_start: i64,
 }
 
 impl Span {
@@ -177,7 +179,8 @@ impl Span {
             received_at: [from_nanos(firing.received_nanos), Timestamp::ZERO],
         };
         let lacks_start = firing.kind == ChangeKind::StillFiring as u8;
-        Self { alert: firing.alert, times, lacks_start, texts, next_arrival: i64::MAX }
+        let (next_arrival, next_start) = (i64::MAX, i64::MAX);
+        Self { alert: firing.alert, times, lacks_start, texts, next_arrival, next_start }
     }
 
     /// Returns true if the alert has no later span.
@@ -277,6 +280,7 @@ impl Combiner {
             // If no resolve was recorded, the previous firing ends where this one starts.
             known.times.resolved_at.get_or_insert(span.times.accepted_at);
             known.next_arrival = change.received_at;
+            known.next_start = millis(span.times.began());
         }
 
         self.latest.insert(change.alert, self.spans.len());

@@ -2,17 +2,24 @@
 //!
 //! Few of them differ, so firings share a row of `facts`. It has the journal's encoding, MessagePack,
 //! and its last use in `at`.
+//!
+//! The engine stops following a firing a few minutes after its end. Suppose that Alertmanager pages at
+//! 10:00, stops before tocsin has read its log, and returns at 10:30. The firing's last facts say
+//! Unknown, although the history then gets a row for that page. So a reader adds such pages to the facts.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use rusqlite::{Connection, OptionalExtension as _, params};
 
+use super::blocks::{self, Span};
 use super::lists::{self, Item, List};
+use super::notified::{self, receiver_hash};
 use super::schema::millis;
+use super::upstream::subject_of;
 use crate::engine::RecordedFacts;
-use crate::model::{FiringFacts, Timestamp};
+use crate::history::records::NotificationOutcome;
+use crate::model::{FiringFacts, FiringPhase, HashedMap, PageEvidence, Timestamp};
 
 /// A table of [`lists`]. In each item, `id` is a row of `facts`, and `target` is a [`firing_key`].
 const TABLE: &str = "firing_facts";
@@ -84,37 +91,44 @@ impl FactWriter {
 }
 
 /// An alert, and a [`firing_key`].
-type FiringId = (u64, u32);
+pub(crate) type FiringId = (u64, u32);
+
+pub(crate) fn firing_id(span: &Span) -> FiringId {
+    (span.alert, firing_key(span.times.pushed_start()))
+}
 
 /// The last facts of some firings.
 #[derive(Debug, Default)]
 pub(crate) struct LastFacts {
     /// Each firing's alert and key, its row or 0, and when that was recorded. Sorted.
     firings: Vec<(u64, u32, u32, i64)>,
+    /// Facts with an added page have IDs from `u32::MAX` down.
     rows: HashMap<u32, Arc<FiringFacts>>,
 }
 
 impl LastFacts {
-    /// Reads what a period recorded about the `firings`, each an alert with its `startsAt`.
+    /// Reads what was recorded about these firings from `since` on. The `spans` are as known at `until`.
     pub(crate) fn read(
         connection: &Connection,
-        firings: impl Iterator<Item = (u64, Timestamp)>,
-        period: RangeInclusive<i64>,
+        spans: &[Span],
+        (since, until): (i64, i64),
     ) -> rusqlite::Result<Self> {
-        let firings = firings.map(|(alert, starts_at)| (alert, firing_key(starts_at)));
-        Self::read_keys(connection, firings, period)
+        let mut found = Self::read_keys(connection, spans.iter().map(firing_id), since)?;
+        found.add_logged_pages(connection, spans, until)?;
+        Ok(found)
     }
 
     /// Reads the newest firings that have had wanted facts since a time. Their last facts may differ.
+    /// Also returns their spans.
     pub(crate) fn find(
         connection: &Connection,
         since: i64,
         is_alert: impl Fn(u64) -> bool,
         is_wanted: impl Fn(&FiringFacts) -> bool,
-    ) -> rusqlite::Result<Self> {
+    ) -> rusqlite::Result<(Self, Vec<Span>)> {
         let wanted = wanted_rows(connection, since, is_wanted)?;
         if wanted.is_empty() {
-            return Ok(Self::default());
+            return Ok((Self::default(), Vec::new()));
         }
         let mut firings = Vec::new();
         lists::visit(connection, TABLE, since, |item, alerts| {
@@ -123,21 +137,28 @@ impl LastFacts {
                 firings.extend(alerts.map(|(alert, _)| (alert, item.target)));
             }
         })?;
-        Self::read_keys(connection, firings.into_iter(), since..=i64::MAX)
+        let mut found = Self::read_keys(connection, firings.into_iter(), since)?;
+
+        let alerts: HashedMap<()> = found.firings.iter().map(|(alert, ..)| (*alert, ())).collect();
+        let is_alert = |alert| alerts.contains_key(&alert);
+        let is_found = |span: &Span| found.index(firing_id(span)).is_some();
+        let spans = blocks::firings_where(connection, is_alert, i64::MAX, is_found, usize::MAX)?;
+        found.add_logged_pages(connection, &spans, i64::MAX)?;
+        Ok((found, spans))
     }
 
     fn read_keys(
         connection: &Connection,
         firings: impl Iterator<Item = FiringId>,
-        period: RangeInclusive<i64>,
+        since: i64,
     ) -> rusqlite::Result<Self> {
         let firings = firings.map(|(alert, key)| (alert, key, 0, 0));
         let mut found = Self { firings: firings.collect(), rows: HashMap::new() };
         found.firings.sort_unstable();
         found.firings.dedup();
 
-        lists::visit(connection, TABLE, *period.start(), |item, alerts| {
-            for (alert, _) in alerts.iter().filter(|_| item.at <= *period.end()) {
+        lists::visit(connection, TABLE, since, |item, alerts| {
+            for (alert, _) in alerts.iter() {
                 if let Some(index) = found.index((alert, item.target))
                     && found.firings[index].2 == 0
                 {
@@ -156,6 +177,72 @@ impl LastFacts {
             }
         }
         Ok(found)
+    }
+
+    /// Marks the pagers that an Alertmanager's log shows to have got an ended firing.
+    fn add_logged_pages(
+        &mut self,
+        connection: &Connection,
+        spans: &[Span],
+        until: i64,
+    ) -> rusqlite::Result<()> {
+        let mut query =
+            connection.prepare("SELECT receiver, integration FROM notifications WHERE id = ?")?;
+        let mut ids = BTreeMap::new();
+        for (row, index) in self.unnoticed_pages(connection, spans, until)? {
+            let pager = query.query_row([row], |row| {
+                Ok(subject_of(row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?))
+            });
+            let (Some(pager), Some(old)) = (pager.optional()?, self.at(index)) else { continue };
+
+            let mut facts = FiringFacts::clone(old);
+            for page in facts.pagers.iter_mut().filter(|page| page.pager == pager) {
+                page.evidence = PageEvidence::Logged;
+            }
+            let (facts, new_id) = (Arc::new(facts), u32::MAX - ids.len() as u32);
+            let id = *ids.entry(Arc::clone(&facts)).or_insert(new_id);
+            self.rows.entry(id).or_insert(facts);
+            self.firings[index].2 = id;
+        }
+        Ok(())
+    }
+
+    /// The Alertmanagers' notifications to a receiver that lacks the page according to the facts. Each is
+    /// a row of `notifications`, with the firing's index.
+    fn unnoticed_pages(
+        &self,
+        connection: &Connection,
+        spans: &[Span],
+        until: i64,
+    ) -> rusqlite::Result<Vec<(u32, usize)>> {
+        let unpaged = |index: usize| {
+            let ended = self.at(index).filter(|facts| facts.phase != FiringPhase::Firing);
+            let pagers = ended.into_iter().flat_map(|facts| &facts.pagers);
+            let unlogged = pagers.filter(|page| page.evidence != PageEvidence::Logged);
+            unlogged.filter_map(|page| Some(receiver_hash(&page.pager.integration()?.receiver)))
+        };
+
+        // By alert and start: the firing's index, and when its pages end.
+        let periods = BTreeMap::from_iter(spans.iter().filter_map(|span| {
+            let index = self.index(firing_id(span)).filter(|it| unpaged(*it).next().is_some())?;
+            Some(((span.alert, millis(span.times.began())), (index, span.next_start.min(until))))
+        }));
+        let mut pages = Vec::new();
+        let Some(since) = periods.keys().map(|(_, start)| *start).min() else { return Ok(pages) };
+
+        notified::visit(connection, since, |entry, alerts| {
+            let is_page = entry.outcome == NotificationOutcome::UpstreamNotified;
+            for (alert, _) in alerts.iter().filter(|(_, is_firing)| is_page && *is_firing) {
+                let mut begun = periods.range((alert, i64::MIN)..=(alert, entry.at));
+                if let Some((_, &(index, end))) = begun.next_back()
+                    && entry.at < end
+                    && unpaged(index).any(|receiver| receiver == entry.receiver)
+                {
+                    pages.push((entry.id, index));
+                }
+            }
+        })?;
+        Ok(pages)
     }
 
     /// Dates the firings whose last facts are wanted by their first such facts since a time.
@@ -186,14 +273,18 @@ impl LastFacts {
     }
 
     pub(crate) fn of(&self, alert: u64, starts_at: Timestamp) -> Option<&Arc<FiringFacts>> {
-        self.rows.get(&self.firings[self.index((alert, firing_key(starts_at)))?].2)
+        self.at(self.index((alert, firing_key(starts_at)))?)
     }
 
-    /// Each firing's alert and facts, and when those were recorded.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, &FiringFacts, i64)> {
+    fn at(&self, index: usize) -> Option<&Arc<FiringFacts>> {
+        self.rows.get(&self.firings[index].2)
+    }
+
+    /// Each firing with its facts, and when those were recorded.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (FiringId, &FiringFacts, i64)> {
         self.firings
             .iter()
-            .filter_map(|(alert, _, id, at)| Some((*alert, &**self.rows.get(id)?, *at)))
+            .filter_map(|(alert, key, id, at)| Some(((*alert, *key), &**self.rows.get(id)?, *at)))
     }
 
     /// An estimate of its memory.

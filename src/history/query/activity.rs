@@ -32,7 +32,7 @@ pub(super) const MAX_BYTES: usize = 100 << 20;
 /// The memory of a firing, including an entry in `labels`.
 const FIRING_BYTES: usize = 140;
 /// What a firing takes in addition while the firings are read.
-const SPAN_BYTES: usize = 110;
+const SPAN_BYTES: usize = 118;
 /// The memory for finding out who was paged for an alert.
 const PAGING_BYTES: usize = 200;
 const MUTE_BYTES: usize = 2 * size_of::<(u64, Timestamp)>();
@@ -191,7 +191,7 @@ impl Reader<'_> {
 
         let forwards = Forwards::read(connection, since..=until + PUSH_TIME, is_wanted)?;
         if scope.paging.is_some() || scope.receiver.is_some() {
-            self.found.facts = read_facts(connection, &spans)?;
+            self.found.facts = read_facts(connection, &spans, millis(until))?;
         }
         self.memory.reserve(forwards.bytes() + self.found.facts.bytes())?;
 
@@ -439,8 +439,11 @@ impl Reader<'_> {
     }
 }
 
-pub(super) fn read_facts(connection: &Connection, spans: &[Span]) -> rusqlite::Result<LastFacts> {
-    let firings = spans.iter().map(|span| (span.alert, span.times.pushed_start()));
+pub(super) fn read_facts(
+    connection: &Connection,
+    spans: &[Span],
+    until: i64,
+) -> rusqlite::Result<LastFacts> {
     let first = spans.iter().map(|span| millis(span.times.began())).min();
-    LastFacts::read(connection, firings, first.unwrap_or(i64::MAX)..=i64::MAX)
+    LastFacts::read(connection, spans, (first.unwrap_or(i64::MAX), until))
 }

@@ -225,9 +225,9 @@ fn add_firings(
     // Read the whole week even without an earlier firing in it. A clock that is set back dates a
     // firing's last facts before its start.
     let began = all.values().map(Found::since).min().unwrap_or(i64::MAX);
-    let spans = all.values().flat_map(|found| found.spans.iter().flatten());
-    let keys = spans.map(|span| (span.alert, span.times.pushed_start()));
-    let facts = LastFacts::read(connection, keys, began.saturating_sub(EARLIER_MILLIS)..=i64::MAX)?;
+    let spans = Vec::from_iter(all.values().flat_map(|found| found.spans.concat()));
+    let period = (began.saturating_sub(EARLIER_MILLIS), i64::MAX);
+    let facts = LastFacts::read(connection, &spans, period)?;
 
     for found in all.values_mut() {
         let firings = found.spans.iter().rev();

@@ -33,7 +33,7 @@ impl History {
         let routed = || spans.iter().map(|span| span.times.routed_at());
         let Some((since, until)) = routed().min().zip(routed().max()) else { return Ok(()) };
         let configs = self.configs(since, until, &Rules::default())?;
-        let (gaps, facts) = (self.gaps()?, read_facts(connection, &spans)?);
+        let (gaps, facts) = (self.gaps()?, read_facts(connection, &spans, i64::MAX)?);
 
         let has_unended = spans.iter().any(|span| span.times.resolved_at.is_none());
         let live = search.live.as_deref().filter(|_| has_unended);

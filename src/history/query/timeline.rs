@@ -146,16 +146,15 @@ struct Judged {
 }
 
 impl Judged {
-    fn read(connection: &Connection, spans: &[Span], since: i64) -> rusqlite::Result<Self> {
-        let firings = spans.iter().map(|span| (span.alert, span.times.pushed_start()));
-        let last = LastFacts::read(connection, firings, since..=i64::MAX)?;
+    fn read(connection: &Connection, spans: &[Span], period: (i64, i64)) -> rusqlite::Result<Self> {
+        let last = LastFacts::read(connection, spans, period)?;
         let mut judged = Self::default();
         for span in
             spans.iter().filter(|span| last.of(span.alert, span.times.pushed_start()).is_some())
         {
             judged.since.entry(span.alert).or_insert_with(|| millis(span.times.began()));
         }
-        for (alert, _, at) in last.iter().filter(|(_, facts, _)| facts.has_failed_page()) {
+        for ((alert, _), _, at) in last.iter().filter(|(_, facts, _)| facts.has_failed_page()) {
             judged.failures.entry(alert).or_default().push(timestamp(at));
         }
         Ok(judged)
@@ -183,7 +182,7 @@ impl History {
             return Err(HistoryError::TooManyEvents);
         }
 
-        let judged = Judged::read(&snapshot, &spans, period.0)?;
+        let judged = Judged::read(&snapshot, &spans, period)?;
         let firings = firings(spans, request.now);
         let muted = muted_periods::read(&snapshot, &firings, &request.unmuted, request.now, limit)?;
         let marks = marks(&snapshot, request, &strips_of, &firings, &judged, limit)?;

@@ -17,19 +17,10 @@ use crate::engine::tests::world::{Condition, Disturbance, MINUTE, STEP, Views, W
 use crate::model::Timestamp;
 use crate::seeds;
 
-/// The share of runs with an answer that is unknown, that denies a page which a fault has hidden, or
-/// that has one of two known faults.
-const CEILINGS: [(&str, Rate); 4] = [
-    ("unknown", Rate { count: 2, runs: 14 }),
-    (UNSEEN_PAGE, Rate { count: 0, runs: 1 }),
-    (PAGE_READ_LATE, Rate { count: 1, runs: 16 }),
-    (OPENS_NEXT_FIRING, Rate { count: 1, runs: 16 }),
-];
+/// The share of runs with an answer that is unknown, or that denies a page which a fault has hidden.
+const CEILINGS: [(&str, Rate); 2] =
+    [("unknown", Rate { count: 2, runs: 14 }), (UNSEEN_PAGE, Rate { count: 0, runs: 1 })];
 const UNSEEN_PAGE: &str = "wrong: a page went unseen";
-/// The firing's facts were final before the log could be read.
-const PAGE_READ_LATE: &str = "fault: the answer stays unknown beside a logged page";
-/// The row has the time of the judgment, and the alert had fired again by then.
-const OPENS_NEXT_FIRING: &str = "fault: a lost page's row opens the next firing";
 
 /// What the views have said of one firing.
 #[derive(Debug, Clone)]
@@ -46,7 +37,6 @@ struct Said {
 struct Interview {
     said: Vec<Said>,
     contradictions: Vec<String>,
-    known_faults: Vec<&'static str>,
 }
 
 fn time(value: &Value) -> Option<Timestamp> {
@@ -122,21 +112,9 @@ impl Interview {
             let is_another = list(&explained["firings"]).len() > 1
                 && arrivals.next_back().is_some_and(|it| time(&it["at"]) == at);
             let panel = &explained["verdict"];
-            if is_another || allowed.contains(&outcome(panel)) {
-                continue;
-            }
-
-            let is_loss = row["outcome"] == "missed" || row["outcome"] == "possibly_missed";
-            if row["outcome"] == "alertmanager_notified" && outcome(panel) == "unknown" {
-                self.known_faults.push(PAGE_READ_LATE);
-            } else if is_loss && allowed.contains(&outcome(&explained["firings"][1])) {
-                self.known_faults.push(OPENS_NEXT_FIRING);
-            } else {
-                let claim = format!(
-                    "History has {} at {}, but its panel",
-                    row["outcome"],
-                    second(&row["at"])
-                );
+            if !is_another && !allowed.contains(&outcome(panel)) {
+                let (kind, at) = (&row["outcome"], second(&row["at"]));
+                let claim = format!("History has {kind} at {at}, but its panel");
                 self.contradict(world, name, &claim, panel);
             }
         }
@@ -323,10 +301,8 @@ fn assert_agreement(
         script.episodes.retain(|it| it.disturbance != Disturbance::ClockSetBack);
         script.sources.retain(|it| it.kind != Kind::Bypass && it.alertname == it.name);
 
-        let Interview { said, contradictions, known_faults } = interview(&script);
-        let has = |kind: &'static str| {
-            usize::from(said.iter().any(|it| it.outcome == kind) || known_faults.contains(&kind))
-        };
+        let Interview { said, contradictions } = interview(&script);
+        let has = |kind: &str| usize::from(said.iter().any(|it| it.outcome == kind));
         tolerated.add_counts(number, CEILINGS.map(|(outcome, _)| (outcome, has(outcome))));
         said.into_iter().for_each(|it| *counts.entry(it.outcome).or_default() += 1);
         if !contradictions.is_empty() {
