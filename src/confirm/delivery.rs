@@ -188,6 +188,11 @@ impl ExpectedDelivery {
         }
     }
 
+    /// Returns true if the last listing without a mute had the alert.
+    pub(super) const fn is_listed(&self) -> bool {
+        self.presence.is_listed()
+    }
+
     pub(super) const fn has_failing_pager(&self) -> bool {
         matches!(self.deadline.kind, DeadlineKind::FailingPager { .. })
     }

@@ -36,6 +36,10 @@ pub(super) struct Presence {
 }
 
 impl Presence {
+    pub(super) const fn is_listed(&self) -> bool {
+        self.listed_at.is_some()
+    }
+
     pub(super) fn update(&mut self, is_listed: bool, round: &Round<'_>) {
         // A restarted Alertmanager has forgotten its alerts, which says nothing about their end.
         if !is_listed && self.listed_at >= Some(round.running_since) {
@@ -60,7 +64,7 @@ impl Presence {
         }
 
         let pushed_at = forwarded.alert.updated_at;
-        let is_listed = self.listed_at.is_some();
+        let is_listed = self.is_listed();
 
         // tocsin does not resend a direct alert to a restarted Alertmanager, because Prometheus
         // does. So only a later push shows that Alertmanager should have the alert.

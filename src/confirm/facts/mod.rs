@@ -26,7 +26,7 @@ mod stage;
 mod streaks;
 mod update;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use smol_str::SmolStr;
@@ -84,6 +84,7 @@ impl FactReader {
             streaks,
             may_have_moved,
             names: None,
+            firing_names: None,
             awaits_last_page: false,
         };
 
@@ -148,6 +149,8 @@ struct FactRound<'a> {
     may_have_moved: bool,
     /// Alert names by fingerprint. Built only if an alert is inhibited.
     names: Option<HashMap<String, SmolStr>>,
+    /// The names of the firing alerts. Likewise.
+    firing_names: Option<HashSet<SmolStr>>,
     awaits_last_page: bool,
 }
 
@@ -176,6 +179,10 @@ impl FactRound<'_> {
             let Some(mut read) = read else { continue };
             read.streak_start = self.streaks.get(key).copied();
             read.may_be_late = labeled.may_be_late;
+            if let PageStage::Muted(UpstreamMute::Inhibition(source)) = &page.stage {
+                let firing = self.firing_names.get_or_insert_with(|| firing_names(self.entries));
+                read.has_inhibitor = firing.contains(source);
+            }
             if firing.span.accepted_at.is_some() && page.evidence != PageEvidence::Logged {
                 read.apply_time_intervals(self.paging, labels);
             }
@@ -183,7 +190,10 @@ impl FactRound<'_> {
             is_read &= !update::needs_another_read(&read, &new);
             self.awaits_last_page |= requests::awaits_last_page(&read, &new);
             *page = new;
-            if let Some(mute) = self.unseen_mute(labeled, page) {
+            // A mute that a read has shown has its name.
+            if !matches!(page.stage, PageStage::Muted(_))
+                && let Some(mute) = self.unseen_mute(labeled, page)
+            {
                 page.stage = PageStage::Muted(mute);
             }
 
@@ -257,6 +267,12 @@ fn is_final(facts: &FiringFacts, firing: &OpenFiring, now: Timestamp) -> bool {
     facts.phase == FiringPhase::Read
         && !matches!(facts.backup, AtBackup::Due(_))
         && firing.span.ended_at.is_some_and(|end| end + facts.retry_time() <= now)
+}
+
+fn firing_names(entries: &BTreeMap<EntryHash, Entry>) -> HashSet<SmolStr> {
+    let all = entries.values().flat_map(|entry| entry.alerts.values());
+    let firing = all.filter(|it| it.forwarded.firing.is_some());
+    firing.filter_map(|it| Some(it.labels.get("alertname")?.into())).collect()
 }
 
 /// Each alert's name, by its fingerprint.

@@ -42,6 +42,8 @@ pub(super) struct PagerRead<'a> {
     pub(super) streak_start: Option<Timestamp>,
     /// Whether late delivery can still page for it.
     pub(super) may_be_late: bool,
+    /// Whether it was last seen inhibited, and an alert with the inhibitor's name still fires.
+    pub(super) has_inhibitor: bool,
 }
 
 /// Whether a time interval mutes the alert's routes to the pager, by tocsin's copy of
@@ -102,6 +104,7 @@ impl<'a> PagerRead<'a> {
             time_mute: TimeMute::None,
             streak_start: None,
             may_be_late: false,
+            has_inhibitor: false,
         };
         let Some(latest) = entry.entry.alerts.get(&id) else { return read };
 

@@ -55,6 +55,13 @@ fn from_state(read: &PagerRead<'_>, state: &ConfirmationState) -> PageStage {
         (ConfirmationState::Waiting { .. }, TimeMute::Active(interval)) => {
             return muted_by(interval);
         }
+        // An Alertmanager that is down, or has lost its alerts in a restart, shows no end of an inhibition.
+        (ConfirmationState::Unknown(_), _) if read.has_inhibitor => return read.old.stage.clone(),
+        (ConfirmationState::Waiting { .. }, _)
+            if read.has_inhibitor && read.delivery.is_some_and(|it| !it.is_listed()) =>
+        {
+            return read.old.stage.clone();
+        }
         _ => {}
     }
 

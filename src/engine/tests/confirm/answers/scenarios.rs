@@ -177,6 +177,43 @@ fn an_outage_delays_a_short_firing_and_pages_the_backup_for_a_long_one() {
 }
 
 #[test]
+fn a_late_page_that_follows_its_hold_is_not_called_missed() {
+    let mut site = sites(config("slack"), Answer::Retry).find(|it| it.setup == Setup::Log).unwrap();
+    site.world.kill_alertmanagers();
+    site.fire_for("a", MINUTE);
+    site.world.restart_alertmanagers();
+    // The hold has ended, and Alertmanager is still retrying its last flush.
+    site.world.wait(390);
+    site.assert("a", "missed", "requests were failing");
+
+    site.world.answer("team", Answer::Ok);
+    site.world.wait(5 * MINUTE);
+    site.assert("a", "paged", "notified team (webhook)");
+    let lost = site.views.get(&mut site.world, "history", "outcome=missed");
+    assert_eq!(lost["events"], serde_json::json!([]));
+}
+
+#[test]
+fn an_alert_stays_inhibited_while_alertmanager_restarts() {
+    for downtime in [0, 2 * MINUTE] {
+        for mut site in sites(config("slack"), Answer::Ok) {
+            site.world.fire("source");
+            site.world.fire("a");
+            site.world.wait(2 * MINUTE);
+            site.world.kill_alertmanagers();
+            site.world.wait(downtime);
+            site.world.restart_alertmanagers();
+            for _ in 0..6 {
+                site.world.wait(15);
+                site.assert("a", "no_page_due", "The alert source inhibited it.");
+            }
+            site.fire_for("a", 0);
+            site.assert("a", "no_page_due", "The alert source inhibited it.");
+        }
+    }
+}
+
+#[test]
 fn a_page_during_a_lockout_is_not_called_missed() {
     for mut site in sites(config("slack"), Answer::Ok) {
         site.world.cut_off();
