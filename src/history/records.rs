@@ -147,6 +147,11 @@ impl NotificationOutcome {
         matches!(self, Self::UpstreamNotified | Self::UpstreamResolved) || self.is_confirmation()
     }
 
+    /// Returns true if tocsin suppressed a notification of its own.
+    pub(crate) const fn is_mute(self) -> bool {
+        matches!(self, Self::Silenced | Self::Inhibited | Self::Muted)
+    }
+
     pub(crate) const fn is_overdue(self) -> bool {
         matches!(self, Self::UpstreamOverdue | Self::UpstreamExcluded | Self::UpstreamMisrouted)
     }

@@ -234,7 +234,7 @@ pub(super) fn event(entry: &SearchEntry, with_labels: bool) -> Value {
 
     if entry.backup {
         event["fallback"] = json!(true);
-        if !entry.cause.is_empty() {
+        if !entry.cause.is_empty() && !entry.outcome.is_mute() {
             event["fallbackReason"] = json!(entry.cause);
         }
     }

@@ -1,9 +1,11 @@
 //! Local routes beside a backup or a named pager. The local receiver is `chat`, and the backup is `team`.
 
+use serde_json::Value;
+
 use super::confirm::site::{Setup, config, site};
 use super::sim::{Answer, Sim, matcher, plan, receiver, root, secs};
 use super::stages::silence;
-use super::world::{MINUTE, NOTHING, World, upstream};
+use super::world::{MINUTE, NOTHING, Views, World, upstream};
 use crate::engine::{Input, Options, PlanDefinition, RouteDefinition};
 use crate::model::{ACKNOWLEDGEMENT, PageOutcome};
 
@@ -79,6 +81,26 @@ fn without_a_backup_the_local_routes_are_told_of_pages_that_no_pager_got() {
     fire_briefly(&mut world, &["a", "quiet", "slow"]);
     assert_eq!(notified(&mut world.sidecar), ["chat -a", "chat a"]);
     assert_eq!(told(&world), ["chat: At least 2 pages were missed: a, slow"]);
+}
+
+#[test]
+fn the_history_has_a_muted_row_for_each_root() {
+    let mut world = with_failing_pager(true);
+    let mut views = Views::attach(&mut world);
+    world.kill_alertmanagers();
+    world.fire("b");
+    world.run(5);
+    world.copy_silence("a", 20 * MINUTE);
+    world.fire("a");
+    world.run(10);
+
+    let found = views.get(&mut world, "history", "outcome=silenced");
+    let rows = found["events"].as_array().unwrap().iter();
+    let describe =
+        |row: &Value| format!("{} {} {}", row["receivers"], row["fallback"], row["fallbackReason"]);
+    let mut rows = Vec::from_iter(rows.map(describe));
+    rows.sort();
+    assert_eq!(rows, [r#"["chat"] null null"#, r#"["team"] true null"#], "{found:#}");
 }
 
 #[test]

@@ -180,7 +180,7 @@ pub struct SearchEntry {
     pub unconfirmed: bool,
     pub warnings: Vec<String>,
     pub escalation: Option<Escalation>,
-    /// True if tocsin notified as the backup for the Alertmanagers.
+    /// True if the receivers are the backup's.
     pub backup: bool,
     pub rule: Rule,
     /// The push URL of the Alertmanager, if the entry describes what one did.

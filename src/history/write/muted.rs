@@ -86,6 +86,7 @@ fn row<'a>(
 ) -> NotificationRow<'a> {
     let row = NotificationRow {
         receiver: &group.receiver,
+        backup: rules.is_backup(group.route),
         group_labels: Some(&group.labels),
         ..NotificationRow::default()
     };

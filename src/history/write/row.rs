@@ -53,7 +53,7 @@ pub(super) struct NotificationRow<'a> {
     /// The kind of the error in `reason`.
     pub(super) failure: Option<FailureReason>,
     pub(super) why: &'static str,
-    /// True if tocsin notified as the backup for the Alertmanagers.
+    /// True if the receiver is the backup's.
     pub(super) backup: bool,
     /// If the notification failed but may have arrived: when this attempt started.
     pub(super) unconfirmed_at: Option<i64>,
