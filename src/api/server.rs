@@ -309,6 +309,10 @@ impl Api {
             daemon.alertmanager_config().is_none().then_some("forwards-only"),
             daemon.history().is_some().then_some("history"),
             daemon.confirmation().is_some().then_some("confirms"),
+            daemon
+                .paging()
+                .is_some_and(|it| it.flags().pagers.regex().is_some())
+                .then_some("pagers"),
             user.as_deref(),
         ];
         words.into_iter().flatten().collect::<Vec<_>>().join(" ")

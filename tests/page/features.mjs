@@ -448,7 +448,7 @@ const tests = {
     await picture('history-as-of');
     await page.getByRole('link', { name: 'Show the latest firing' }).click();
     await page.locator('.verdict').getByText('silenced by ana').first().waitFor();
-    const earlier = page.locator('.firings li', { hasText: '1 page: oncall' });
+    const earlier = page.locator('.firings li', { hasText: '1 notification: oncall' });
     await earlier.waitFor();
     await picture('earlier-firings');
     await earlier.getByRole('link').click();

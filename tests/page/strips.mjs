@@ -38,7 +38,7 @@ export const stripTests = {
     const tocsin = await start();
     await tocsin.push([alert('NodeDown', 'worker-3 is unreachable')]);
     await page.goto(tocsin.url);
-    await row(page, 'NodeDown').getByRole('img', { name: /^Last 24 hours: 1 firing began, .* 1 page, .* Unknown before / }).waitFor();
+    await row(page, 'NodeDown').getByRole('img', { name: /^Last 24 hours: 1 firing began, .* 1 notification, .* Unknown before / }).waitFor();
   },
 
   'strips tell a storm, a flap, a missed page and a silence apart': async ({ page, start, picture }) => {
@@ -60,7 +60,7 @@ export const stripTests = {
     };
     assert.deepEqual(await marks('PodCrashLooping', /Up to 2\s600 alerts/), ['tall']);
     assert.deepEqual(await marks('LatencyHigh', /90 firings began/), ['jagged']);
-    assert.deepEqual(await marks('ShopDown', /1 failed page/), ['cross']);
+    assert.deepEqual(await marks('ShopDown', /1 failed notification/), ['cross']);
     assert.deepEqual(await marks('DiskFull', /Last muted between/), ['hollow']);
     assert.equal(await row(page, 'DiskFull').locator('.label').first().innerText(), 'instance=db-1:9100');
     await picture('strips');

@@ -116,7 +116,7 @@ function firingItem(firing, { view, params }) {
   return html`
     <li>
       <span><a href=${linkTo(view, params, { time: from })}>${clock(from)}</a>${to && `, ${firingLength(firing)}`}</span>
-      <span title=${answer.reason}>${answer.name}${pages > 0 && `, ${plural(pages, 'page')}: ${nameList(receivers, 2)}`}</span>
+      <span title=${answer.reason}>${answer.name}${pages > 0 && `, ${plural(pages, 'notification')}: ${nameList(receivers, 2)}`}</span>
     </li>
   `;
 }

@@ -8,6 +8,9 @@ export const forwardsOnly = settings.includes('forwards-only');
 /** Whether the server reads the Alertmanagers' routes and notification logs. */
 export const confirms = settings.includes('confirms');
 
+/** Whether `--delivery.pagers` tells pages from other notifications. */
+export const namesPagers = settings.includes('pagers');
+
 /** Whether the server knows of any notifications: its own, or the Alertmanagers'. */
 export const seesNotifications = !forwardsOnly || confirms;
 

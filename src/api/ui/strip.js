@@ -4,7 +4,7 @@ import { html, svg } from './html.js';
 import { Feed } from './feed.js';
 import { number, plural, sum } from './parts.js';
 import { draw } from './screen.js';
-import { confirms, hasHistory } from './settings.js';
+import { confirms, hasHistory, namesPagers } from './settings.js';
 import { minute, now, toMs } from './time.js';
 
 /**
@@ -25,6 +25,7 @@ const HEIGHT = 36;
 const BASE = 28;
 const [LOWEST_BAR, HIGHEST_BAR] = [8, 20];
 const WIDTH = 144;
+const UNIT = namesPagers ? 'page' : 'notification';
 
 /** It has its own slow timer, and a late response never holds up the list or marks it as stale. */
 const timelines = new Feed(draw);
@@ -158,10 +159,10 @@ function describe({ firing, started, muted, pages, missed }, timeline) {
   else sentences.push(peak ? 'No new firing began.' : 'Did not fire.');
   if (peak > 1) sentences.push(`Up to ${number(peak)} alerts, first ${during(firing.indexOf(peak))}.`);
   if (sum(muted)) sentences.push(`Last muted ${during(muted.findLastIndex(Boolean))}.`);
-  if (sum(pages)) sentences.push(`${plural(sum(pages), 'page')}, ${last(pages)}.`);
+  if (sum(pages)) sentences.push(`${plural(sum(pages), UNIT)}, ${last(pages)}.`);
   // Without their log, the Alertmanagers' pages leave no record.
-  else if (!confirms) sentences.push('No page recorded.');
-  if (sum(missed)) sentences.push(`${plural(sum(missed), 'failed page')}, ${last(missed)}.`);
+  else if (!confirms) sentences.push(`No ${UNIT} recorded.`);
+  if (sum(missed)) sentences.push(`${plural(sum(missed), `failed ${UNIT}`)}, ${last(missed)}.`);
   if (firstRecordedSlot(timeline) > 0) sentences.push(`Unknown before ${minute(timeline.recordedSince)}.`);
   return sentences.join(' ');
 }
