@@ -124,7 +124,7 @@ impl Layout<'_> {
             self.firings("Reached no one", &report.unreached, report.more.unreached),
             first,
             second,
-            self.firings("Not forwarded", &report.not_forwarded, report.more.not_forwarded),
+            self.firings("Not forwarded", &report.given_up, report.more.given_up),
             self.firings(WAITING, &report.waiting, report.more.waiting),
             self.forwarded_late(),
             self.outages(),
@@ -292,7 +292,7 @@ impl Layout<'_> {
             add("Late", totals.late);
             add("Not delivered", totals.undelivered);
         }
-        add("Not forwarded", totals.not_forwarded);
+        add("Not forwarded", totals.given_up);
         add(WAITING, totals.waiting);
         add("Reached no one", totals.unreached);
         add("Firings", totals.firings);

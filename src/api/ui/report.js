@@ -45,7 +45,7 @@ import { answerPicture } from './verdict.js';
  * @property {Outage[]} [outages]
  * @property {PagerOutage[]} pagerOutages
  * @property {Firings[]} unreached
- * @property {Firings[]} notForwarded
+ * @property {Firings[]} givenUp
  * @property {Firings[]} waiting
  * @property {Late[]} forwardedLate
  * @property {FallbackPage[]} fallbackPages
@@ -83,7 +83,7 @@ const TOTALS = [
   { field: 'undelivered', name: 'Not delivered', tone: 'bad' },
   { field: 'late', name: 'Late', hint: 'First pages that were over 1m late', tone: 'late' },
   { field: 'escalations', name: 'Escalations' },
-  { field: 'notForwarded', name: 'Not forwarded', hint: 'Firings that no Alertmanager accepted', tone: 'bad' },
+  { field: 'givenUp', name: 'Not forwarded', hint: 'Firings that no Alertmanager accepted, and that tocsin has stopped retrying', tone: 'bad' },
   { field: 'waiting', name: 'Waiting to be forwarded', hint: 'Firings that tocsin is still trying to forward', tone: 'late' },
   { field: 'unreached', name: 'Reached no one', hint: 'Firings that no pager and no local receiver got', tone: 'bad' },
   { field: 'firings', name: 'Firings' },
@@ -91,7 +91,7 @@ const TOTALS = [
   { field: 'acknowledged', name: 'Acknowledged' },
   { field: 'medianSecondsToAcknowledge', name: 'Time to acknowledge', hint: 'The median', format: seconds },
 ];
-const FORWARDER_TOTALS = TOTALS.filter(({ field }) => ['notForwarded', 'waiting', 'firings', 'flaps'].includes(field));
+const FORWARDER_TOTALS = TOTALS.filter(({ field }) => ['givenUp', 'waiting', 'firings', 'flaps'].includes(field));
 
 // The view counts as loaded only with its style sheet.
 await loadStyles('report.css');
@@ -272,9 +272,9 @@ function outcomeTiles(answers) {
  * What was not delivered, which a review starts with.
  * @param {Report} data
  */
-function failures({ shouldHavePaged, problems, outages = [], pagerOutages, notForwarded, waiting, forwardedLate, fallbackPages, totals, more }) {
+function failures({ shouldHavePaged, problems, outages = [], pagerOutages, givenUp, waiting, forwardedLate, fallbackPages, totals, more }) {
   const outageCard = html`
-    ${firingCard('Not forwarded', 'failed', notForwarded, more.notForwarded)}
+    ${firingCard('Not forwarded', 'failed', givenUp, more.givenUp)}
     ${firingCard('Waiting to be forwarded', 'pending', waiting, more.waiting)}
     ${forwardedLate.length > 0 && card('Forwarded late', rows(forwardedLate.map(lateRow)), totals.firings, more.forwardedLate)}
     ${outages.length > 0 && card('Alertmanager outages', rows(outages.map(outageRow)), totals.pages, more.outages)}
@@ -382,7 +382,7 @@ function tile({ field, name, hint, tone, format = number }, totals) {
   if (!(field in totals)) return null;
   const { current, previous } = totals[field];
   if (!current && !previous && tone !== 'bad') return null;
-  if (['notForwarded', 'unreached'].includes(field) && current === null) return null;
+  if (['givenUp', 'unreached'].includes(field) && current === null) return null;
   const p90 = field === 'medianSecondsToAcknowledge' && current !== null && totals.p90SecondsToAcknowledge;
   return html`
     <div title=${hint}>

@@ -261,10 +261,13 @@ fn by_name(
 }
 
 fn add_unforwarded(report: &mut Report, activity: &Activity, periods: &Periods) {
-    let given_up = activity.not_forwarded.iter().filter(|it| !activity.waiting.contains(it));
-    let (total, list) = by_name(activity, &Vec::from_iter(given_up.copied()), periods);
+    let (total, list) = by_name(activity, &activity.not_forwarded, periods);
     (report.totals.not_forwarded, report.not_forwarded) = (total, list.rows);
     report.more.not_forwarded = list.more;
+
+    let given_up = activity.not_forwarded.iter().filter(|it| !activity.waiting.contains(it));
+    let (total, list) = by_name(activity, &Vec::from_iter(given_up.copied()), periods);
+    (report.totals.given_up, report.given_up, report.more.given_up) = (total, list.rows, list.more);
 
     let waiting = Vec::from_iter(activity.waiting.iter().copied());
     let (total, list) = by_name(activity, &waiting, periods);

@@ -126,7 +126,10 @@ fn a_firing_that_is_accepted_long_after_its_end_was_forwarded() {
     let alert = tocsin.fire("Disk").alert;
     blip(&mut tocsin, "Disk", HOUR + 120);
     tocsin.run_until(at(HOUR + 900));
-    assert_eq!(report(&tocsin, HOUR)["waiting"][0]["alertname"], "Disk");
+    let during = report(&tocsin, HOUR);
+    assert_eq!(during["waiting"][0]["alertname"], "Disk");
+    assert_eq!(during["notForwarded"], during["waiting"]);
+    assert_eq!(during["givenUp"], json!([]));
 
     let outcomes = vec![(alert, Change::Firing, ChangeOutcome::Delivered)];
     let (engine, &mut now, _) = tocsin.parts();
@@ -152,6 +155,7 @@ fn a_plain_sidecar_knows_firings_but_no_pages() {
     let report = report(&tocsin, HOUR);
     assert_eq!(report["totals"]["pages"], pair(Value::Null, Value::Null));
     assert_eq!(report["totals"]["notForwarded"], pair(1, 0));
+    assert_eq!(report["totals"]["givenUp"], pair(1, 0));
     let flapping = json!([{ "labels": { "alertname": "Disk" }, "flaps": pair(1, 0) }]);
     assert_eq!(report["flapping"], flapping);
     assert_note(&report, "without --delivery.confirm");

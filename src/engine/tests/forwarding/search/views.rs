@@ -144,7 +144,7 @@ impl Interview {
             // A firing that still waits has reached no one. In virtual time, one that waited for tocsin's
             // restart can arrive in the same instant as its resolve, which `explain` takes for a success.
             let has_downtime = script.episodes.iter().any(|it| it.disturbance.downtime().is_some());
-            let table = if own == Own::NoOne { "notForwarded" } else { "unreached" };
+            let table = if own == Own::NoOne { "givenUp" } else { "unreached" };
             let waiting = if own == Own::NoOne { 0 } else { count(&["waiting"]) };
             pairs.push((
                 table,
