@@ -13,7 +13,7 @@ use crate::engine::Report;
 use crate::engine::tests::sim::{START, matcher, secs};
 use crate::history::{History, HistoryEvent, Rules, Scope, Settings, Zone};
 use crate::model::{FiringFacts, Matchers, Timestamp};
-use crate::views::explain::{Question, Sources, gather, render};
+use crate::views::explain::{ExplainError, Question, Sources, gather, render};
 use crate::views::report::{Request, report};
 
 pub(crate) struct Views {
@@ -83,6 +83,15 @@ impl Views {
         name: &str,
         at: Option<Timestamp>,
     ) -> Value {
+        self.try_explain(world, name, at).unwrap()
+    }
+
+    pub(crate) fn try_explain(
+        &mut self,
+        world: &mut World,
+        name: &str,
+        at: Option<Timestamp>,
+    ) -> Result<Value, ExplainError> {
         self.write(world);
         let (now, paging) = (world.sidecar.now, world.confirmer.paging());
         let sources = Sources {
@@ -105,8 +114,8 @@ impl Views {
             has_failed_peers: false,
         };
         let question = Question { matchers: by_name(name), at, ..Question::default() };
-        let evidence = gather(&Arc::new(sources), &question).unwrap();
-        json!(render(&evidence, &Zone::named(None)))
+        let evidence = gather(&Arc::new(sources), &question)?;
+        Ok(json!(render(&evidence, &Zone::named(None))))
     }
 
     /// `GET /api/v1/{route}?{query}`

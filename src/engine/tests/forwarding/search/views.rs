@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::panic::catch_unwind;
 
 use serde_json::Value;
 
@@ -16,6 +17,7 @@ use crate::engine::tests::simulation::ceilings::{Rate, Violations};
 use crate::engine::tests::world::{Condition, Disturbance, MINUTE, STEP, Views, World};
 use crate::model::Timestamp;
 use crate::seeds;
+use crate::views::explain::ExplainError;
 
 /// The share of runs with an answer that is unknown, or that denies a page which a fault has hidden.
 const CEILINGS: [(&str, Rate); 2] =
@@ -104,7 +106,16 @@ impl Interview {
             let Some(allowed) = answers_for(row, script) else { continue };
             let is_open = row["why"] == "waiting" || row["why"] == "firing";
             let at = time(&row["answeredAt"]).filter(|_| !is_open);
-            let explained = views.explain(world, name, at);
+            let explained = match views.try_explain(world, name, at) {
+                // Prometheus has sent Alertmanager a firing that tocsin never got.
+                Err(ExplainError::Absent(_))
+                    if row["outcome"] == "alertmanager_notified"
+                        && matches!(script.setup.recipe, Recipe::Beside | Recipe::Pair) =>
+                {
+                    continue;
+                }
+                result => result.unwrap(),
+            };
 
             // The spool can deliver two firings at one moment.
             let mut arrivals =
@@ -301,7 +312,10 @@ fn assert_agreement(
         script.episodes.retain(|it| it.disturbance != Disturbance::ClockSetBack);
         script.sources.retain(|it| it.kind != Kind::Bypass && it.alertname == it.name);
 
-        let Interview { said, contradictions } = interview(&script);
+        let Ok(Interview { said, contradictions }) = catch_unwind(|| interview(&script)) else {
+            failures.push(format!("case {number} has panicked: {script}"));
+            continue;
+        };
         let has = |kind: &str| usize::from(said.iter().any(|it| it.outcome == kind));
         tolerated.add_counts(number, CEILINGS.map(|(outcome, _)| (outcome, has(outcome))));
         said.into_iter().for_each(|it| *counts.entry(it.outcome).or_default() += 1);
