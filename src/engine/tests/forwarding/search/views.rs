@@ -231,11 +231,16 @@ impl Said {
             *name == self.name && (self.period.start..=self.asked_at).contains(at)
         });
 
+        // A disturbance begins after the questions of its second, and a reload can notify at once.
+        let is_disturbed = script.episodes.iter().any(|it| it.period.start == self.asked_at);
+        let asked_at = self.asked_at.saturating_sub(is_disturbed.into());
+        let was_notified = Self { asked_at, ..self.clone() }.has_reached(&played.local);
+
         match &*self.outcome {
             "paged" => self.may_have_reached(&played.pager),
             "backup_paged" => self.may_have_reached(&played.backup),
             "notified" => self.may_have_reached(&played.local),
-            "forwarded" => was_accepted && !self.has_reached(&played.local),
+            "forwarded" => was_accepted && !was_notified,
             "missed" | "no_page_due" if has_backup(script) => {
                 // A page after the end was not due, and tocsin reads the log once a minute.
                 let end =
@@ -245,8 +250,7 @@ impl Said {
                 !known.has_reached(&played.pager) && !self.has_reached(&played.backup)
             }
             "not_forwarded" | "no_page_due" | "not_notified" => {
-                !self.has_reached(&played.local)
-                    && (has_other_path || !self.has_reached(&played.pager))
+                !was_notified && (has_other_path || !self.has_reached(&played.pager))
             }
             "waiting" => !(self.end.is_some() && self.asked_at == script.ending - STEP),
             _ => true,
