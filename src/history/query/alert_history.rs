@@ -67,6 +67,11 @@ pub struct EarlierRows {
 }
 
 impl EarlierRows {
+    /// Returns true if the rows from this time on were read.
+    pub(crate) fn includes(&self, since: Timestamp) -> bool {
+        since >= self.since
+    }
+
     /// `None` if the rows of that time were not read.
     pub(crate) fn between(
         &self,
@@ -74,7 +79,7 @@ impl EarlierRows {
         until: Timestamp,
     ) -> Option<Vec<NotificationRecord>> {
         let rows = self.rows.iter().filter(|row| (since..until).contains(&row.flushed_at));
-        (since >= self.since).then(|| rows.cloned().collect())
+        self.includes(since).then(|| rows.cloned().collect())
     }
 }
 

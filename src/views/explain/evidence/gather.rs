@@ -12,9 +12,7 @@ use crate::history::{
     AlertContent, AlertHistory, Dropped, Gap, History, HistoryError, Logs, Missing, Outage,
     RecordedFiring, Scope, StoredFiring,
 };
-use crate::model::{
-    ConfirmationState, FiringFacts, LATE_AFTER, LabelSet, Matchers, UpstreamMute, hash_labels,
-};
+use crate::model::{ConfirmationState, LATE_AFTER, LabelSet, Matchers, UpstreamMute, hash_labels};
 
 /// How long a dropped match is worth a note, even if it came before the firing.
 const DROP_LOOKBACK: Duration = Duration::from_hours(24);
@@ -189,9 +187,7 @@ fn add_details(evidence: &mut AlertEvidence, question: &Question<'_>) -> Result<
     evidence.outages = outages(evidence)?;
     evidence.unauthorized = unauthorized_push(evidence)?;
     evidence.inhibitors = past_inhibitors(evidence)?;
-    if evidence.firing.facts.is_none() {
-        evidence.firing.facts = older_facts(evidence)?;
-    }
+    add_decoded_facts(evidence)?;
 
     if question.verbose {
         let firing = match evidence.current() {
@@ -247,20 +243,35 @@ fn past_inhibitors(evidence: &AlertEvidence) -> Result<HashMap<String, String>, 
     read(&evidence.sources, |history| history.alert_names(wanted, evidence.period().0))
 }
 
-/// Decodes the facts of an ended firing for which none were recorded, as the report does.
-fn older_facts(evidence: &AlertEvidence) -> Result<Option<Arc<FiringFacts>>, HistoryError> {
-    let (sources, began) = (&evidence.sources, evidence.period().0);
-    let paging = sources.paging.as_ref().filter(|_| sources.live.has_outcomes);
-    let (Some(paging), Some(end)) = (paging, evidence.times().resolved_at) else { return Ok(None) };
+/// Decodes the facts of the ended firings for which none were recorded, as the report does.
+fn add_decoded_facts(evidence: &mut AlertEvidence) -> Result<(), HistoryError> {
+    let (sources, alert) = (&evidence.sources, hash_labels(&evidence.content.labels));
+    let Some(paging) = sources.paging.as_ref().filter(|_| sources.live.has_outcomes) else {
+        return Ok(());
+    };
 
-    let alert = hash_labels(evidence.labels());
+    let AlertHistory { firings, earlier, .. } = &mut evidence.past;
+    let listed = firings
+        .iter_mut()
+        .filter(|it| !it.times.has_no_length() && earlier.includes(it.times.began()));
+    let all = std::iter::once(&mut evidence.firing).chain(listed);
+    let lacking =
+        Vec::from_iter(all.filter(|it| it.facts.is_none() && it.times.resolved_at.is_some()));
+    let since = lacking.iter().map(|it| it.times.began()).min();
+    let until = lacking.iter().filter_map(|it| it.times.resolved_at).max();
+    let Some((since, until)) = since.zip(until) else { return Ok(()) };
+
     let scope = Scope { alert: Some(alert), paging: Some(Arc::clone(paging)), ..Scope::default() };
-    let activity =
-        read(sources, |history| history.activity(&(began..=end), Duration::MAX, &scope))?;
+    let activity = read(sources, |it| it.activity(&(since..=until), Duration::MAX, &scope))?;
     let has_local_routes = sources.live.has_both_paths();
-    let firings = activity
+    let decoded = activity
         .iter()
-        .flat_map(|it| it.paged_firings(paging, &sources.rules, has_local_routes, end));
-    let begun = firings.filter(|it| it.alert == alert && it.times.began() <= began);
-    Ok(begun.last().map(|firing| firing.facts))
+        .flat_map(|it| it.paged_firings(paging, &sources.rules, has_local_routes, until));
+    let decoded = Vec::from_iter(decoded.filter(|it| it.alert == alert));
+
+    for firing in lacking {
+        let begun = decoded.iter().rfind(|it| it.times.began() <= firing.times.began());
+        firing.facts = begun.map(|it| Arc::clone(&it.facts));
+    }
+    Ok(())
 }

@@ -348,7 +348,10 @@ fn add_local_routes(setup: &mut Setup) {
 
 #[test]
 fn every_view_gives_the_same_true_answer() {
-    let counts = assert_agreement(sample(seeds::count(16)), |_| {}, NEVER);
+    // In case 279, a page is read after an outage, and a lost page's alert fires again. In 13294, only
+    // the resolve of an earlier firing arrives. In 13340, a firing resumes while forwarding fails.
+    let cases = sample(seeds::count(16)).chain(seeds::unless_sample([279, 13_294, 13_340]));
+    let counts = assert_agreement(cases, |_| {}, NEVER);
     assert!(counts.contains_key("forwarded"), "{counts:?}");
 }
 
