@@ -20,11 +20,20 @@ pub struct StoredFiring {
     pub lacks_start: bool,
     pub facts: Option<Arc<FiringFacts>>,
     pub forwarded: Option<Forwarding>,
+    /// False until the forwarding of its last part has an outcome.
+    pub is_last_part_settled: bool,
 }
 
 impl StoredFiring {
     pub(super) fn new(times: RecordedFiring, lacks_start: bool) -> Self {
-        Self { times, parts: vec![times], lacks_start, facts: None, forwarded: None }
+        Self {
+            times,
+            parts: vec![times],
+            lacks_start,
+            facts: None,
+            forwarded: None,
+            is_last_part_settled: false,
+        }
     }
 
     pub(super) fn of(spans: &[Span], forwards: &Forwards, facts: &LastFacts) -> Option<Self> {
@@ -42,6 +51,7 @@ impl StoredFiring {
             parts: spans.iter().map(|span| span.times).collect(),
             facts: all_facts.next_back().cloned(),
             forwarded: spans.iter().filter_map(|span| forwards.of(span, i64::MAX)).min(),
+            is_last_part_settled: forwards.of(spans.last()?, i64::MAX).is_some(),
             ..Self::new(times, first.lacks_start)
         })
     }

@@ -73,12 +73,15 @@ impl AlertEvidence {
         }
 
         let live = &*self.sources.live;
-        let is_pending = live.pending_hashes().contains(&hash_labels(self.labels()));
+        let is_pending =
+            self.is_latest() && live.pending_hashes().contains(&hash_labels(self.labels()));
+        // A firing that has timed out and resumed must be accepted again.
+        let is_outdated = is_pending && !self.firing.is_last_part_settled;
         let is_whole = |it: &Forwarding| *it != Forwarding::Dropped || !self.has_failed_elsewhere();
         let evidence = FiringEvidence {
             current: self.current().map(|alert| (live, alert)),
-            forwarded: self.firing.forwarded.filter(is_whole),
-            is_pending: is_pending && self.is_latest(),
+            forwarded: self.firing.forwarded.filter(|it| is_whole(it) && !is_outdated),
+            is_pending,
             silence: self.covering_silence(),
             facts: self.current().and_then(|it| it.facts.as_ref()).or(self.firing.facts.as_ref()),
             logs: self.logs.as_ref(),

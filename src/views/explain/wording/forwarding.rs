@@ -22,7 +22,9 @@ pub(super) fn sentences(evidence: &AlertEvidence, record: &FiringRecord) -> Vec<
     let mut all = Vec::new();
     let accepted = Vec::from_iter(evidence.accepted_by().into_iter().map(ui_url));
     if !accepted.is_empty() {
-        all.push(format!("{} accepted the alert.", name_list(&accepted)));
+        let when =
+            if record.forwarding == Forwarding::Pending { " before it timed out" } else { "" };
+        all.push(format!("{} accepted the alert{when}.", name_list(&accepted)));
     }
     // The logs say more than the Alertmanagers' present status.
     if record.logs().is_none_or(|logs| logs.receivers().next().is_none()) {
