@@ -193,6 +193,19 @@ impl Span {
         !(self.lacks_start && self.times.has_no_length())
     }
 
+    /// Extends it to the end of `later`, if that is the same firing after a timeout. Returns true if so.
+    pub(crate) fn join(&mut self, later: &Self) -> bool {
+        let is_same = (self.alert, self.times.pushed_start(), self.next_arrival)
+            == (later.alert, later.times.pushed_start(), millis(later.times.accepted_at));
+        if is_same {
+            let RecordedFiring { resolved_at, timed_out, received_at, .. } = later.times;
+            let received_at = [self.times.received_at[0], received_at[1]];
+            self.times = RecordedFiring { resolved_at, timed_out, received_at, ..self.times };
+            (self.next_arrival, self.next_start) = (later.next_arrival, later.next_start);
+        }
+        is_same
+    }
+
     /// Applies a resolve or a timeout.
     fn end(&mut self, change: &DecodedChange) {
         let has_fired = self.has_fired();

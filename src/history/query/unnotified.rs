@@ -52,6 +52,7 @@ impl Firings {
         let is_incomplete = spans.len() > MAX_FIRINGS;
         spans.drain(..spans.len().saturating_sub(MAX_FIRINGS));
         spans.sort_unstable_by_key(|span| (span.alert, span.times.accepted_at));
+        spans.dedup_by(|later, earlier| earlier.join(later));
 
         let firing =
             |span| Firing { span, overlaps_dates: search.overlaps(&span), is_mentioned: false };
