@@ -35,8 +35,8 @@ pub use histograms::Metrics;
 pub use metrics::ClusterCollector;
 pub use name::{fallback_name, ulid};
 pub use options::{ClusterOptions, PeerContext};
-pub use peer::{Channel, ClusterView, Peer};
 #[cfg(feature = "internals")]
-pub use peer::{Clock, PeerOptions};
+pub use peer::Clock;
+pub use peer::{Channel, ClusterView, Peer, PeerOptions};
 pub use pull::{PulledState, StateReader};
 pub use state::{Entry, StateKey};
