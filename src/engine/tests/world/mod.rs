@@ -37,7 +37,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 pub(super) use self::alertmanager::{Alertmanager, CUT, ENTRY, Lagging, Link, Skew};
-pub(super) use self::disturbance::{Disturbance, Episode, Order, Part};
+pub(super) use self::disturbance::{Age, Disturbance, Episode, Order, Part};
 pub(super) use self::episodes::CLOCK_STEP;
 pub(super) use self::link::{
     BAD_ALERT, Condition, LateRequests, Request, RequestOutcome, Response, read_late,

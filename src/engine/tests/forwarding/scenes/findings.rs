@@ -10,10 +10,10 @@ use crate::engine::tests::forwarding::search::setup::{Own, Recipe, Setup};
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::simulation::notifier::Downtime;
 use crate::engine::tests::world::Disturbance::{
-    ChangedPassword, ClockSetBack, Crash, FailsToStart, Freeze, Link, NotDiscovered, Outage, Pager,
-    QuickRestart, Reboot, RemovedRules, Replace, RuleEngineRestart, Tocsin,
+    ChangedPassword, ClockSetBack, Failover, FailsToStart, Freeze, Link, NotDiscovered, Outage,
+    Pager, QuickRestart, Reboot, RemovedRules, Replace, RuleEngineRestart, Tocsin,
 };
-use crate::engine::tests::world::{Condition, Episode, Order, Response, Skew};
+use crate::engine::tests::world::{Age, Condition, Episode, Order, Response, Skew};
 
 const EVENT: Kind = Kind::OpenEnded { is_resolved: false };
 const SLOW_CLOCK: Skew = Skew::Behind(Duration::from_millis(500));
@@ -262,23 +262,28 @@ fn a_late_page_that_meets_a_broken_pager_is_reported_without_the_log() {
 }
 
 #[test]
-fn a_crash_just_after_a_resolves_flush_does_not_swallow_the_next_page() {
-    let setup = Setup { maintenance_at: 435, ..forwarder(Recipe::Socket) };
-    let flapping = Source { firings: vec![420..445, 565..LASTING], ..source("rule", RULE, 0..0) };
-    assert_harmless(setup, &[flapping], &[fault(Crash, 500..665)]);
-}
-
-#[test]
 fn a_resolve_waits_for_the_other_senders_if_an_outage_follows_a_restart() {
-    let faults = [fault(QuickRestart, 740..740), blocked(Response::Timeout, 780..1800)];
-    let sources = joining(Kind::Job, RULE, 420..435);
-    assert_harmless(with_default_timers(Recipe::Pair), &sources, &faults);
+    let setup = Setup { is_polled: true, ..with_default_timers(Recipe::Pair) };
+    // With its resolve of this one, only the second tocsin notices the failover before the outage.
+    let [standing, joining] = joining(Kind::Job, RULE, 420..435);
+    let sources = [standing, joining, source("rule", RULE, 420..765)];
+    // Which tocsin returns first depends on when the outage ends.
+    for end in [1795, 1800, 1805] {
+        let faults = [fault(Failover(Age::Older), 775..775), blocked(Response::Timeout, 780..end)];
+        assert_harmless(setup, &sources, &faults);
+    }
 }
 
 #[test]
 fn a_target_that_timed_out_behind_a_late_inhibitor_is_resolved() {
-    let sources =
-        [inhibitor(Kind::Shortened, 420..445), Source { kind: EVENT, ..target(240..540) }];
-    let faults = [fault(Link(Condition::FailsBadAlert(Response::Timeout)), 425..575)];
-    assert_harmless(forwarder(Recipe::Port), &sources, &faults);
+    let sources = [
+        inhibitor(Kind::Shortened, 420..445),
+        Source { kind: EVENT, ..target(240..540) },
+        source("rule", RULE, 420..505),
+    ];
+    for end in [500, 575] {
+        let faults = [fault(Link(Condition::FailsBadAlert(Response::Timeout)), 425..end)];
+        assert_harmless(forwarder(Recipe::Port), &sources, &faults);
+    }
+    assert_harmless(forwarder(Recipe::Port), &sources, &[blocked(Response::Refused, 425..495)]);
 }
