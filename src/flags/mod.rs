@@ -24,7 +24,7 @@ use clap::{Args, Command, FromArgMatches as _};
 pub use self::alerts::AlertsFlags;
 pub use self::backup::BackupFlags;
 pub use self::config::{ConfigFlags, DeliveryMode};
-pub use self::features::{Features, matcher_mode};
+pub use self::features::matcher_mode;
 pub use self::forwarding::ForwardingFlags;
 pub use self::heartbeat::HeartbeatFlags;
 pub use self::ignored::IgnoredFlags;

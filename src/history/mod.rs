@@ -30,8 +30,8 @@ pub use format::file::{recorded_until, unreadable_files};
 pub use format::texts::{AlertContent, Origin};
 pub(crate) use format::upstream::integration_name;
 pub use handle::History;
+pub use pages::Page;
 pub(crate) use pages::one_per_page;
-pub use pages::{Page, Sender};
 pub use query::activity::record::ActivityRecord;
 pub use query::activity::{Activity, Scope};
 pub use query::alert_history::AlertHistory;
@@ -49,11 +49,9 @@ pub use query::shadow::{ShadowPeriod, ShadowRecord};
 pub use query::stored_firing::StoredFiring;
 pub use query::timeline::{Slots, Strip, Timeline, TimelineRequest};
 pub use query::transfer::ExportWriter;
-pub use query::upstream::UpstreamHistory;
 pub use rebuild::replay_journal;
 pub use records::{
-    DecisionRecord, Escalation, ForwardRecord, NotificationOutcome, NotificationRecord,
-    UpstreamRecord, describe_attempts,
+    Escalation, ForwardRecord, NotificationOutcome, NotificationRecord, describe_attempts,
 };
 pub(crate) use records::{MAX_RESPONSE_CHARS, SENT_BY_ALERTMANAGER};
 pub use rules::{Rule, Rules};

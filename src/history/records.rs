@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::format::notified::receiver_hash;
 use super::rules::Rule;
 use crate::engine::DecisionReason;
-use crate::model::{ChangeOutcome, IntegrationId, LabelSet, Timestamp, format_duration};
+use crate::model::{ChangeOutcome, IntegrationId, Timestamp, format_duration};
 
 /// The reason of a notification that was in flight when tocsin was killed. It is stored and
 /// compared, so it must not change.
@@ -239,8 +239,6 @@ pub struct NotificationRecord {
     pub firing: bool,
     /// Whether the alert was new to the integration. `None` if that was not recorded.
     pub is_new: Option<bool>,
-    /// `None` if they were not recorded.
-    pub group_labels: Option<LabelSet>,
     /// True if the notification was delivered without this alert.
     pub omitted: bool,
     /// Why the group was notified. Empty for a peer's notification.

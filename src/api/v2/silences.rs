@@ -28,20 +28,11 @@ use crate::net::blocking::run_sized;
 pub(crate) async fn list(daemon: &Handle, query: Option<&str>, mode: MatcherMode) -> Response {
     let Some(view) = daemon.delivery().await else { return response::no_alertmanager_config() };
     let notes = daemon.change_notes(&view);
-    list_with_notes(view, notes, query, mode, clock::now()).await
+    list_from(view, notes, query, mode, clock::now()).await
 }
 
 /// Builds the same response from a given engine state and time.
 pub async fn list_from(
-    view: DeliveryView,
-    query: Option<&str>,
-    mode: MatcherMode,
-    now: Timestamp,
-) -> Response {
-    list_with_notes(view, BTreeMap::new(), query, mode, now).await
-}
-
-async fn list_with_notes(
     view: DeliveryView,
     notes: BTreeMap<SmolStr, String>,
     query: Option<&str>,

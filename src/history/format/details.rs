@@ -94,14 +94,6 @@ pub(crate) fn decode_group_labels(stored: &str, alert: Option<&LabelSet>) -> Opt
     Some(alert?.only(|name| stored == ALL_LABELS || stored.split(',').any(|by| by == name)))
 }
 
-pub(crate) fn group_labels(
-    row: &Row<'_>,
-    alert: Option<&LabelSet>,
-) -> rusqlite::Result<Option<LabelSet>> {
-    let stored = row.get_ref("group_labels")?.as_str_or_null()?;
-    Ok(stored.and_then(|stored| decode_group_labels(stored, alert)))
-}
-
 /// Encodes `new_alerts`: the label hashes of the new alerts, unless `new_count` says it all.
 pub(crate) fn encode_new_alerts(new: &[usize], alerts: &[(u64, bool)]) -> Option<Vec<u8>> {
     let firing = alerts.iter().filter(|(_, is_firing)| *is_firing).count();

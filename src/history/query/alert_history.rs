@@ -308,7 +308,11 @@ pub(super) fn notifications<'a>(
     )?;
     let mut records = Vec::new();
     for (entry, firing) in entries {
-        records.extend(query.query_row([entry.id], |row| record(row, labels, *firing)).optional()?);
+        records.extend(
+            query
+                .query_row([entry.id], |row| record(row, hash_labels(labels), *firing))
+                .optional()?,
+        );
     }
     records.sort_by_key(|record| std::cmp::Reverse(record.at));
     Ok(records)
@@ -354,8 +358,7 @@ fn first_of_each_result(
     Ok(firsts)
 }
 
-fn record(row: &Row<'_>, labels: &LabelSet, firing: bool) -> rusqlite::Result<NotificationRecord> {
-    let alert = hash_labels(labels);
+fn record(row: &Row<'_>, alert: u64, firing: bool) -> rusqlite::Result<NotificationRecord> {
     let flushed_at = timestamp(row.get("at")?);
     let answered_at: Option<i64> = row.get("answered_at")?;
     let outcome: NotificationOutcome = row.get("outcome")?;
@@ -369,7 +372,6 @@ fn record(row: &Row<'_>, labels: &LabelSet, firing: bool) -> rusqlite::Result<No
         integration: row.get("integration")?,
         firing,
         is_new: details::NewAlerts::of(row)?.contains(alert, firing),
-        group_labels: details::group_labels(row, Some(labels))?,
         omitted: details::is_omitted(row, alert)?,
         why: row.get("why")?,
         reason: row.get("reason")?,

@@ -67,8 +67,6 @@ fn new_alerts_come_first_unless_others_were_searched_for() {
     let is_new = |name| Vec::from_iter(records(name).notifications.iter().map(|one| one.is_new));
     assert_eq!(is_new("Load"), [false, false, true].map(Some));
     assert_eq!(is_new("Postgres"), [false, true].map(Some));
-    let group = &records("Load").notifications[1].group_labels;
-    assert_eq!(*group, Some([("team", "db")].into_iter().collect()));
 }
 
 #[test]
@@ -90,7 +88,7 @@ fn rows_of_schema_10_are_named_by_all_their_alerts() {
     outcomes(&history, &Search::default(), 3);
     assert_eq!(named(&history, "{alertname=Postgres}"), ["Postgres? Load?"; 2]);
     let past = history.alert_history(&alert("Load", NOW).labels, None).unwrap().notifications;
-    assert_eq!((past[0].is_new, &past[0].group_labels), (None, &None));
+    assert_eq!(past[0].is_new, None);
 }
 
 #[test]

@@ -126,7 +126,9 @@ impl Instance {
         match route(method, path) {
             Ok(Route::Healthy) => operations::healthy(),
             Ok(Route::Receivers) => receivers::list_from(file, query, mode).await,
-            Ok(Route::GetSilences) => silences::list_from(view(), query, mode, now).await,
+            Ok(Route::GetSilences) => {
+                silences::list_from(view(), BTreeMap::new(), query, mode, now).await
+            }
             Ok(Route::GetAlerts) => {
                 alerts::list_from(
                     self.engine.firing(now),
