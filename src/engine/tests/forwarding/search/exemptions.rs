@@ -269,7 +269,14 @@ fn restores_page_to_log(story: &Story<'_>, firing: &Range<u64>) -> bool {
             let is_unknown = story
                 .faults(crash.period.end, crash.period.end)
                 .any(|it| hides_status(it) && firing.start <= it.period.end);
-            firing.start <= crash.period.start || story.source.role != Role::Plain || is_unknown
+            // tocsin knows of the flush only once the process has responded a hold after the resolve.
+            let ended_at = story.firing_before(firing.start).end;
+            let hides_flush =
+                crash.period.start <= ended_at + story.script.setup.group_interval + MINUTE;
+            firing.start <= crash.period.start
+                || story.source.role != Role::Plain
+                || is_unknown
+                || hides_flush
         })
     })
 }
