@@ -466,6 +466,6 @@ fn a_late_page_counts_although_its_resolve_replaces_it_in_the_log_within_a_minut
 }
 
 #[test]
-fn a_late_page_that_no_read_can_see_is_not_called_missed() {
-    assert_eq!(Vec::from_iter(late_outcomes(2)), ["paged", "unknown"]);
+fn a_late_page_counts_although_it_is_read_after_the_outcome_is_final() {
+    assert_eq!(Vec::from_iter(late_outcomes(2)), ["paged"]);
 }
