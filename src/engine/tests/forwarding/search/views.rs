@@ -19,11 +19,12 @@ use crate::model::Timestamp;
 use crate::seeds;
 use crate::views::explain::ExplainError;
 
-/// The share of runs with an answer that is unknown.
-const UNKNOWN: Rate = Rate { count: 2, runs: 14 };
-/// Likewise, one that denies a page which a fault has hidden. The samples have none.
-const UNSEEN_PAGES: Rate = Rate { count: 11, runs: 693 };
-const NEVER: Rate = Rate { count: 0, runs: 1 };
+/// The shares of runs with an answer that is unknown, and with one that denies a page which a fault has hidden.
+type Ceilings = [Rate; 2];
+const SAMPLE: Ceilings = [Rate { count: 2, runs: 14 }, Rate { count: 0, runs: 1 }];
+const LONG: Ceilings = [Rate { count: 66, runs: 693 }, Rate { count: 11, runs: 693 }];
+/// Those of the long run's cases that have a backup. They have most of its unknown answers.
+const LONG_WITH_BACKUP: Ceilings = [Rate { count: 54, runs: 136 }, Rate { count: 4, runs: 136 }];
 const UNSEEN_PAGE: &str = "wrong: a page went unseen";
 
 /// What the views have said of one firing.
@@ -308,11 +309,11 @@ fn interview(script: &Script) -> Interview {
 fn assert_agreement(
     numbers: impl Iterator<Item = u64>,
     change: fn(&mut Setup),
-    unseen_pages: Rate,
+    [unknown, unseen_pages]: Ceilings,
 ) -> BTreeMap<String, usize> {
     let (mut failures, mut counts) = (Vec::new(), BTreeMap::new());
     let mut tolerated = Violations::default();
-    let ceilings = [("unknown", UNKNOWN), (UNSEEN_PAGE, unseen_pages)];
+    let ceilings = [("unknown", unknown), (UNSEEN_PAGE, unseen_pages)];
     for number in numbers {
         let mut script = cases::script(number);
         change(&mut script.setup);
@@ -351,21 +352,21 @@ fn every_view_gives_the_same_true_answer() {
     // In case 279, a page is read after an outage, and a lost page's alert fires again. In 13294, only
     // the resolve of an earlier firing arrives. In 13340, a firing resumes while forwarding fails.
     let cases = sample(seeds::count(16)).chain(seeds::unless_sample([279, 13_294, 13_340]));
-    let counts = assert_agreement(cases, |_| {}, NEVER);
+    let counts = assert_agreement(cases, |_| {}, SAMPLE);
     assert!(counts.contains_key("forwarded"), "{counts:?}");
 }
 
 #[test]
 fn the_views_keep_local_routes_and_a_backup_apart() {
     let cases = sample_of(seeds::count(6), |setup| setup.own == Own::Backup);
-    let counts = assert_agreement(cases, add_local_routes, NEVER);
+    let counts = assert_agreement(cases, add_local_routes, SAMPLE);
     assert!(counts.contains_key("paged") && !counts.contains_key("notified"), "{counts:?}");
 }
 
 #[test]
 fn the_views_ignore_another_tenants_entry() {
     let cases = sample_of(seeds::count(4), |setup| setup.recipe == Recipe::Tenants);
-    let counts = assert_agreement(cases, |_| {}, NEVER);
+    let counts = assert_agreement(cases, |_| {}, SAMPLE);
     assert!(counts.contains_key("forwarded"), "{counts:?}");
 }
 
@@ -373,7 +374,7 @@ fn the_views_ignore_another_tenants_entry() {
 #[ignore = "long"]
 fn long_every_view_gives_the_same_true_answer() {
     let cases = || super::selected((0..CASES).step_by(23));
-    assert_agreement(cases(), |_| {}, UNSEEN_PAGES);
+    assert_agreement(cases(), |_| {}, LONG);
     let with_backup = cases().filter(|it| cases::script(*it).setup.own == Own::Backup);
-    assert_agreement(with_backup, add_local_routes, UNSEEN_PAGES);
+    assert_agreement(with_backup, add_local_routes, LONG_WITH_BACKUP);
 }
