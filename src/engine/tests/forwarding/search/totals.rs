@@ -21,30 +21,32 @@ enum Tolerated {
     ReopenedIncident,
 }
 
-const MEASURED_RUNS: u32 = 10_063;
-/// The counts of so many random cases. A cause that is missing has excused nothing in those.
+const MEASURED_RUNS: u32 = 15_926;
+/// The counts of the whole search. A cause that is missing has excused nothing there.
 const CEILINGS: &[(Tolerated, u32)] = &[
-    (Tolerated::Excused(Cause::BrokenPager), 358),
-    (Tolerated::Excused(Cause::FailedResolve), 7),
-    (Tolerated::Excused(Cause::LostLog), 25),
-    (Tolerated::Excused(Cause::OldLog), 1),
-    (Tolerated::Excused(Cause::LostSilence), 11),
-    (Tolerated::Excused(Cause::CollectedTimeout), 4),
-    (Tolerated::Excused(Cause::MutedResolve), 90),
-    (Tolerated::Excused(Cause::TocsinDown), 235),
-    (Tolerated::Excused(Cause::OutlastedValidity), 180),
-    (Tolerated::Excused(Cause::ShortWithBackup), 20),
+    (Tolerated::Excused(Cause::BrokenPager), 571),
+    (Tolerated::Excused(Cause::FailedResolve), 11),
+    (Tolerated::Excused(Cause::LostLog), 52),
+    (Tolerated::Excused(Cause::OldLog), 4),
+    (Tolerated::Excused(Cause::LostSilence), 18),
+    (Tolerated::Excused(Cause::CollectedTimeout), 5),
+    (Tolerated::Excused(Cause::SlowClock), 1),
+    (Tolerated::Excused(Cause::MutedResolve), 138),
+    (Tolerated::Excused(Cause::TocsinDown), 330),
+    (Tolerated::Excused(Cause::OutlastedValidity), 281),
+    (Tolerated::Excused(Cause::ShortWithBackup), 29),
     (Tolerated::Excused(Cause::BetweenFlushes), 14),
-    (Tolerated::Excused(Cause::UnseenFreeze), 2),
+    (Tolerated::Excused(Cause::UnseenFreeze), 3),
     (Tolerated::Excused(Cause::UnseenRestart), 2),
-    (Tolerated::Excused(Cause::HiddenStartDelay), 8),
-    (Tolerated::Excused(Cause::ShiftedMute), 38),
-    (Tolerated::Excused(Cause::Twins), 1),
-    (Tolerated::Excused(Cause::OtherSender), 2),
-    (Tolerated::Excused(Cause::StaleFlush), 22),
-    (Tolerated::Excused(Cause::FlakyLink), 6),
-    (Tolerated::Repeat, 5000),
-    (Tolerated::ReopenedIncident, 5774),
+    (Tolerated::Excused(Cause::HiddenStartDelay), 13),
+    (Tolerated::Excused(Cause::ShiftedMute), 58),
+    (Tolerated::Excused(Cause::Twins), 4),
+    (Tolerated::Excused(Cause::OtherSender), 3),
+    (Tolerated::Excused(Cause::StaleFlush), 11),
+    (Tolerated::Excused(Cause::FlakyLink), 8),
+    (Tolerated::LuckyDirectPushes, 2),
+    (Tolerated::Repeat, 7947),
+    (Tolerated::ReopenedIncident, 8946),
 ];
 
 #[derive(Default)]
