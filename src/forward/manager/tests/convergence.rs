@@ -44,6 +44,8 @@ async fn a_removed_replica_gets_the_resolves_of_its_events_and_nothing_else() {
     assert_eq!(rig.network.names("two"), ["export", "export"]);
     assert_eq!(firing_at(&rig, "two"), [""; 0]);
 
+    // The job could fail again before that resolve is flushed.
+    sleep(420 * SECOND).await;
     rig.network.status_requests.lock().unwrap().clear();
     sleep(60 * SECOND).await;
     assert!(rig.network.status_requests.lock().unwrap().iter().all(|url| url.contains("one")));
