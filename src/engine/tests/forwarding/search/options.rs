@@ -11,10 +11,10 @@ use super::cases::CASES;
 use super::checker::{Receiver, Story};
 use super::run::{Observed, Played, play};
 use super::script::{Role, Script, Source};
-use super::setup::{Own, Setup};
+use super::setup::{Own, Recipe, Setup};
 use super::{for_each_case, sample, selected};
 use crate::engine::tests::simulation::ceilings::{Rate, Violations};
-use crate::engine::tests::world::Skew;
+use crate::engine::tests::world::{Part, Skew};
 use crate::seeds;
 
 /// Why two plays may differ.
@@ -28,12 +28,16 @@ enum Excuse {
     /// An Alertmanager whose clock is behind has ignored a resolve, and paged for the ended alert. Whether
     /// tocsin's repeat comes before the next fault is a race.
     SlowClock,
+    /// Polling has shown that Prometheus delivered the firing, while the pager was broken. Without polling,
+    /// another fault makes tocsin repeat it, and by then the pager works.
+    DirectDelivery,
 }
 
-const CEILINGS: [(Excuse, Rate); 3] = [
+const CEILINGS: [(Excuse, Rate); 4] = [
     (Excuse::Grace, Rate { count: 4, runs: 160 }),
     (Excuse::Probes, Rate { count: 5, runs: 160 }),
     (Excuse::SlowClock, Rate { count: 1, runs: 697 }),
+    (Excuse::DirectDelivery, Rate { count: 1, runs: 937 }),
 ];
 
 fn with_options(plain: Setup) -> [(&'static str, Setup); 5] {
@@ -82,12 +86,17 @@ fn excuse(script: &Script, source: &Source, option: &Setup, loss: &Loss) -> Opti
         it.group == source.group || (it.role == Role::Inhibitor && source.role == Role::Target)
     };
     let changes_grace = option.has_grace() && option.is_polled;
+    let meets_broken_pager = script.episodes.len() > 2
+        && script.episodes.iter().any(|it| it.disturbance.part() == Part::Pager);
+    let is_direct = option.recipe == Recipe::Beside && option.is_polled && source.is_rule();
     if script.episodes.is_empty() {
         None
     } else if loss.is_short && matches!(option.own, Own::Backup | Own::Both) {
         Some(Excuse::Probes)
     } else if loss.is_short && loss.is_overdue && matches!(option.skew, Skew::Behind(_)) {
         Some(Excuse::SlowClock)
+    } else if loss.is_short && is_direct && meets_broken_pager {
+        Some(Excuse::DirectDelivery)
     } else {
         (changes_grace && script.sources.iter().any(|it| it.is_rule() && is_linked(it)))
             .then_some(Excuse::Grace)
