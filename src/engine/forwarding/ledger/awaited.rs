@@ -48,10 +48,15 @@ impl Ledger {
             others.filter(is_due_firing).map(|(_, stored)| stored.changed).min()
         });
 
-        // Only the status tells an outage from a restart. After a known one, an outage keeps the others from resending.
-        let may_lack_others = to.lacks_status || state.gate.awaits_other_senders(now);
-        let returned_at =
-            Some(to.healthy_since).filter(|at| may_lack_others && now < *at + RESEND_TIME);
+        // Only the status tells an outage from a restart. After a known one, an outage keeps the others from
+        // resending, but tocsin's own discovery of the Alertmanager does not.
+        let returned_at = if to.lacks_status {
+            Some(to.healthy_since)
+        } else {
+            let failed_at = to.healthy_since.min(state.health.failed_at());
+            state.gate.awaits_other_senders(now).then_some(failed_at)
+        };
+        let returned_at = returned_at.filter(|at| now < *at + RESEND_TIME);
         GateCheck { ledger: self, index, now, holds_all, earliest_firing, returned_at }
     }
 
