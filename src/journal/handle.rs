@@ -46,13 +46,20 @@ impl Journal {
     /// failed or [`Options::buffer_bytes`](super::Options::buffer_bytes) are already queued. The
     /// next snapshot then covers it.
     pub fn append(&self, record: Vec<u8>) -> Position {
-        Position(self.shared().append(record, true))
+        Position(self.shared().append([record], true))
+    }
+
+    /// Like [`Journal::append`], for the records of one change. They share a commit, so a killed
+    /// process leaves all of them or none. Returns the position of the last one.
+    pub fn append_all(&self, records: impl IntoIterator<Item = Vec<u8>>) -> Option<Position> {
+        let mut records = records.into_iter().peekable();
+        records.peek().is_some().then(|| Position(self.shared().append(records, true)))
     }
 
     /// Like [`Journal::append`], but the record waits for the next commit, for at most
     /// [`Options::commit_delay`](super::Options::commit_delay).
     pub fn append_later(&self, record: Vec<u8>) -> Position {
-        Position(self.shared().append(record, false))
+        Position(self.shared().append([record], false))
     }
 
     /// Waits until the record at `position` is on disk. Returns [`Durability::Memory`] immediately

@@ -60,8 +60,23 @@ impl Shared {
 
     // Called by the owner.
 
-    pub(super) fn append(&self, payload: Vec<u8>, urgent: bool) -> u64 {
-        let mut state = self.lock();
+    /// Queues the records under one lock, so that they share a commit. Returns the last position.
+    pub(super) fn append(&self, payloads: impl IntoIterator<Item = Vec<u8>>, urgent: bool) -> u64 {
+        let (mut state, mut wake) = (self.lock(), false);
+        for payload in payloads {
+            wake |= self.enqueue(&mut state, payload, urgent);
+        }
+
+        let position = state.last;
+        drop(state);
+        if wake {
+            self.work.notify_one();
+        }
+        position
+    }
+
+    /// Returns true if the writer must be woken.
+    fn enqueue(&self, state: &mut State, payload: Vec<u8>, urgent: bool) -> bool {
         state.last += 1;
         state.stats.appended += 1;
         let position = state.last;
@@ -70,7 +85,7 @@ impl Shared {
             matches!(state.phase, Phase::Writing | Phase::Repairing) && !state.closing;
         if !is_writable {
             state.stats.discarded += 1;
-            return position;
+            return false;
         }
 
         let bytes = state.queued_bytes.saturating_add(payload.len());
@@ -78,8 +93,8 @@ impl Shared {
             state.stats.discarded += 1;
             let reason =
                 format!("more than {} bytes are waiting to be written", self.options.buffer_bytes);
-            self.mark_not_durable(&mut state, reason);
-            return position;
+            self.mark_not_durable(state, reason);
+            return false;
         }
 
         let first = state.queue.is_empty();
@@ -93,12 +108,7 @@ impl Shared {
                 self.watchdog.notify_one();
             }
         }
-
-        drop(state);
-        if wake {
-            self.work.notify_one();
-        }
-        position
+        wake
     }
 
     /// The position of the last record.

@@ -66,6 +66,16 @@ async fn end(journal: Journal) {
 }
 
 #[tokio::test]
+async fn the_records_of_one_change_share_a_commit_while_the_writer_is_idle() {
+    let (journal, ..) = open(SimulatedDisk::new(), options());
+    assert_eq!(journal.append_all([]), None);
+
+    let last = journal.append_all(vec![b"step".to_vec(); 50_000]).unwrap();
+    assert_eq!(soon(journal.durable(last)).await, Durability::Synced);
+    assert_eq!((last.get(), journal.stats().commits), (50_000, 1));
+}
+
+#[tokio::test]
 async fn queued_records_share_one_commit() {
     let disk = SimulatedDisk::new();
     let (journal, ..) = open(disk.clone(), options());

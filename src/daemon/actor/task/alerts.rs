@@ -80,8 +80,7 @@ impl EngineTask {
         self.deps.engine.poll(now);
         let requests = self.deps.engine.record_requests();
         let records = [handled.record, withdrawn.flatten(), claimed.flatten(), requests];
-        let position =
-            records.into_iter().flatten().map(|record| self.deps.journal.append(record)).max();
+        let position = self.deps.journal.append_all(records.into_iter().flatten());
         self.deps.manager.send(&handled.accepted);
 
         let changed = handled.accepted.iter().filter(|state| state.change.is_some());

@@ -49,9 +49,12 @@ impl EngineTask {
         if is_handed_over && !silence.is_acknowledgement() {
             new_id = alertmanagers::new_silence_id(caller);
         }
-        let mut result = self.change_silence(now, Input::SilenceSet { silence, new_id }, message);
-        let Some(new) = result.id.as_ref().ok().and_then(|id| self.silence(id)) else {
-            return result;
+
+        let mut records = Vec::new();
+        let set = Input::SilenceSet { silence, new_id };
+        let id = self.change_silence(now, set, message, &mut records);
+        let Some(new) = id.as_ref().ok().and_then(|id| self.silence(id)) else {
+            return SilenceResult { position: self.deps.journal.append_all(records), id };
         };
 
         let mut inputs = Vec::new();
@@ -71,10 +74,9 @@ impl EngineTask {
         let replaced = old.filter(|_| is_handed_over || is_local);
         inputs.extend(replaced.and_then(|old| self.supersede(&old, now)));
         for input in inputs {
-            let position = self.change_silence(now, Input::Delivery(input), message).position;
-            result.position = position.or(result.position);
+            drop(self.change_silence(now, Input::Delivery(input), message, &mut records));
         }
-        result
+        SilenceResult { position: self.deps.journal.append_all(records), id }
     }
 
     /// An edit that keeps the matchers keeps the silence with its entries, also those that have
@@ -116,7 +118,7 @@ impl EngineTask {
             return SilenceResult { position: None, id: Err(SilenceError::Anonymous) };
         }
 
-        let mut result = SilenceResult { position: None, id: Err(SilenceError::NotFound) };
+        let (mut records, mut result) = (Vec::new(), Err(SilenceError::NotFound));
         for id in ids {
             let old = self.silence(&id);
             let is_live =
@@ -126,13 +128,12 @@ impl EngineTask {
             } else if let Some(old) = old.filter(|old| is_live && self.is_local_change(old, now)) {
                 self.deps.upstream.edits.record_local(&old, None, now);
             }
-            if is_live || result.id.is_err() {
-                let expired = self.change_silence(now, Input::SilenceExpired(id), "expire silence");
-                result =
-                    SilenceResult { position: expired.position.or(result.position), ..expired };
+            if is_live || result.is_err() {
+                let expiry = Input::SilenceExpired(id);
+                result = self.change_silence(now, expiry, "expire silence", &mut records);
             }
         }
-        result
+        SilenceResult { position: self.deps.journal.append_all(records), id: result }
     }
 
     /// Applying an anonymous change only here would leave tocsin and Alertmanager in disagreement.
@@ -169,10 +170,18 @@ impl EngineTask {
         self.silences().get(id).cloned()
     }
 
-    fn change_silence(&mut self, now: Timestamp, input: Input, message: &str) -> SilenceResult {
+    /// Applies one step of an edit, and adds its record to `records`. They must share a commit: a new
+    /// silence that a crash has left without the link to its predecessor would never be handed over.
+    fn change_silence(
+        &mut self,
+        now: Timestamp,
+        input: Input,
+        message: &str,
+        records: &mut Vec<Vec<u8>>,
+    ) -> Result<SmolStr, SilenceError> {
         let handled = self.deps.engine.handle(now, input);
         self.publish_changes();
-        let position = handled.record.map(|record| self.deps.journal.append(record));
+        records.extend(handled.record);
         let change = handled.silence.unwrap_or(Err(SilenceError::NotFound));
         if let Ok(change) = &change
             && let Some(silence) = self.silence(&change.id)
@@ -189,6 +198,6 @@ impl EngineTask {
         {
             notices::log_silences(message, &change.changed);
         }
-        SilenceResult { position, id: change.map(|change| change.id) }
+        change.map(|change| change.id)
     }
 }
