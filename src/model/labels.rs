@@ -36,7 +36,16 @@ impl LabelSet {
     /// The value of `name`, or `None` when the set has no such label.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.iter().find(|(candidate, _)| *candidate == name).map(|(_, value)| value)
+        // The names are sorted, so their first bytes rule out most of them, and end the search early.
+        let initial = name.as_bytes().first();
+        for (candidate, value) in self {
+            match candidate.as_bytes().first().cmp(&initial) {
+                Ordering::Equal if candidate == name => return Some(value),
+                Ordering::Greater => break,
+                _ => {}
+            }
+        }
+        None
     }
 
     /// The labels, sorted by name.

@@ -192,20 +192,20 @@ impl Timestamp {
     /// 10% of intake time.
     fn parse_fast(text: &str) -> Option<Self> {
         let text: &[u8; 24] = text.as_bytes().try_into().ok()?;
-        let number = |digits: &[u8]| {
-            let digits =
-                digits.iter().map(|byte| byte.is_ascii_digit().then(|| i16::from(byte - b'0')));
-            digits.reduce(|number, digit| Some(number? * 10 + digit?))?
-        };
-        if [4, 7, 10, 13, 16, 19, 23].map(|index| text[index]) != *b"--T::.Z" {
+        let marks = [text[4], text[7], text[10], text[13], text[16], text[19], text[23]];
+        if marks != *b"--T::.Z" {
             return None;
         }
-        let two = |index: usize| {
-            number(&text[index..index + 2]).and_then(|number| i8::try_from(number).ok())
+
+        let one = |index: usize| {
+            let digit = text[index].wrapping_sub(b'0');
+            (digit < 10).then_some(digit.cast_signed())
         };
-        let date = Date::new(number(&text[..4])?, two(5)?, two(8)?).ok()?;
+        let two = |index: usize| Some(one(index)? * 10 + one(index + 1)?);
+        let year = i16::from(two(0)?) * 100 + i16::from(two(2)?);
+        let date = Date::new(year, two(5)?, two(8)?).ok()?;
         let time = Time::new(two(11)?, two(14)?, two(17)?, 0).ok()?;
-        let millis = u32::from(number(&text[20..23])?.unsigned_abs());
+        let millis = u32::from(two(20)?.unsigned_abs()) * 10 + u32::from(one(22)?.unsigned_abs());
         Some(Self::from_unix(
             Offset::UTC.to_timestamp(date.to_datetime(time)).ok()?.as_second(),
             millis * 1_000_000,

@@ -30,13 +30,13 @@ pub(super) fn decode(body: &[u8]) -> Option<Vec<PostedAlert>> {
     if body.len() > MAX_BODY_BYTES || body.iter().copied().fold(u8::MAX, u8::min) < b' ' {
         return None;
     }
-    let mut reader = Reader { rest: std::str::from_utf8(body).ok()?.strip_prefix('[')? };
+    let mut reader = Reader { body: str::from_utf8(body).ok()?, rest: body.strip_prefix(b"[")? };
     let mut alerts = Vec::new();
     let mut previous = PreviousAlert::default();
     while alerts.len() < MAX_ALERTS {
         alerts.push(reader.alert(&mut previous)?);
-        if !reader.consume(",") {
-            return (reader.rest == "]").then_some(alerts);
+        if !reader.punctuation(b',') {
+            return (reader.rest == b"]").then_some(alerts);
         }
     }
     None
@@ -71,12 +71,14 @@ impl Default for PreviousSet<'_> {
 /// A parsed value with its source text. The text ends with a quote, so a prefix match is an exact
 /// match.
 struct Cached<'a, T> {
-    text: &'a str,
+    text: &'a [u8],
     value: T,
 }
 
 struct Reader<'a> {
-    rest: &'a str,
+    body: &'a str,
+    /// The unread end of `body`.
+    rest: &'a [u8],
 }
 
 impl<'a> Reader<'a> {
@@ -176,7 +178,7 @@ impl<'a> Reader<'a> {
     }
 
     fn url(&mut self, urls: &mut Urls<'a>) -> Option<Arc<str>> {
-        let inside = self.rest.as_bytes().get(1..)?;
+        let inside = self.rest.get(1..)?;
         let hash = xxh64(inside.get(..memchr(b'"', inside)?)?, 0);
         if urls.len() > MAX_URLS {
             urls.clear();
@@ -188,44 +190,59 @@ impl<'a> Reader<'a> {
 
     /// Parses an object. `field` consumes each name and value.
     fn object(&mut self, mut field: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
-        self.rest = self.rest.strip_prefix('{')?;
-        let mut has_more = !self.rest.starts_with('}');
+        self.punctuation(b'{').then_some(())?;
+        let mut has_more = !matches!(self.rest, [b'}', ..]);
         while has_more {
             field(self)?;
-            has_more = self.consume(",");
+            has_more = self.punctuation(b',');
         }
-        self.consume("}").then_some(())
+        self.punctuation(b'}').then_some(())
     }
 
     #[inline]
     fn name(&mut self) -> Option<&'a str> {
-        self.unescaped().filter(|_| self.consume(":"))
+        self.unescaped().filter(|_| self.punctuation(b':'))
     }
 
     #[inline]
     fn text(&mut self) -> Option<Cow<'a, str>> {
-        self.unescaped().map(Cow::Borrowed).or_else(|| self.escaped().map(Cow::Owned))
+        match self.unescaped() {
+            Some(text) => Some(Cow::Borrowed(text)),
+            None => self.escaped().map(Cow::Owned),
+        }
     }
 
     /// Consumes a string without escapes. Leaves the input untouched if it has any.
     #[inline]
     fn unescaped(&mut self) -> Option<&'a str> {
-        let inside = self.rest.strip_prefix('"')?;
-        let (text, rest) = inside.split_at_checked(find_quote_or_backslash(inside.as_bytes())?)?;
-        self.rest = rest.strip_prefix('"')?;
+        let [b'"', inside @ ..] = self.rest else { return None };
+        let (start, length) = (self.body.len() - inside.len(), find_quote_or_backslash(inside)?);
+        let (text, rest) = self.body.get(start..)?.split_at_checked(length)?;
+        let [b'"', rest @ ..] = rest.as_bytes() else { return None };
+        self.rest = rest;
         Some(text)
     }
 
     fn escaped(&mut self) -> Option<String> {
-        let mut texts = serde_json::Deserializer::from_str(self.rest).into_iter();
+        let rest = self.body.get(self.body.len() - self.rest.len()..)?;
+        let mut texts = serde_json::Deserializer::from_str(rest).into_iter();
         let text = texts.next()?.ok()?;
         self.rest = self.rest.get(texts.byte_offset()..)?;
         Some(text)
     }
 
     #[inline]
-    fn consume(&mut self, text: &str) -> bool {
+    fn consume(&mut self, text: &[u8]) -> bool {
         self.rest.strip_prefix(text).map(|rest| self.rest = rest).is_some()
+    }
+
+    #[inline]
+    fn punctuation(&mut self, byte: u8) -> bool {
+        let [first, rest @ ..] = self.rest else { return false };
+        if *first == byte {
+            self.rest = rest;
+        }
+        *first == byte
     }
 }
 
