@@ -1,15 +1,16 @@
 //! Plays each script with local routes, with a backup, and with both. No receiver may see a difference,
-//! apart from the one that [`Excuse`] names.
+//! apart from those that [`Excuse`] names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use super::cases::CASES;
-use super::run::{Message, Played, play};
+use super::run::{Message, Played, observe, play};
 use super::script::{Kind, Script, Source};
 use super::setup::{Own, Recipe, Setup};
 use super::{for_each_case, sample};
 use crate::engine::tests::simulation::ceilings::{Rate, Violations};
+use crate::engine::tests::simulation::notifier::Downtime;
 use crate::engine::tests::world::{Disturbance, Episode};
 use crate::seeds;
 
@@ -18,18 +19,45 @@ enum Excuse {
     /// Local routes give a polled rule's alert the grace. If its rule is removed, tocsin ends that grace, and
     /// forwards the end. So Alertmanager notifies the alert's group a little sooner than after a timeout.
     RemovedRule,
+    /// Without that end, a later failure of the pager can count against the rule's alert. So the backup alone
+    /// reports a page that no healthy Alertmanager would have sent.
+    NeedlessMiss,
+    /// A kill loses what the last read of the log has shown, unless a local notification has synced the journal
+    /// since. So the backup alone can repeat a page that the pager has.
+    UnsyncedEvidence,
 }
 
-const CEILINGS: [(Excuse, Rate); 1] = [(Excuse::RemovedRule, Rate { count: 3, runs: 1198 })];
+const CEILINGS: [(Excuse, Rate); 3] = [
+    (Excuse::RemovedRule, Rate { count: 3, runs: 1198 }),
+    (Excuse::NeedlessMiss, Rate { count: 1, runs: 2276 }),
+    (Excuse::UnsyncedEvidence, Rate { count: 1, runs: 2276 }),
+];
 
 fn excuse(script: &Script, difference: &str) -> Option<Excuse> {
-    let is_about = |it: &Source| {
-        ["lacks", "gains"]
-            .iter()
-            .any(|how| difference.starts_with(&format!("pager {how} {} ", it.group)))
+    let is = |what: &str, it: &Source| difference.starts_with(&format!("{what} {} ", it.group));
+    let has_paged = |played: &Played, it: &Source| {
+        let mut before_ending = played.pager.iter().filter(|message| message.at < script.ending);
+        before_ending.any(|message| message.alerts.get(&it.name) == Some(&true))
     };
-    let mut removed = script.sources.iter().filter(|it| script.removal(it).is_some());
-    (script.setup.is_polled && removed.any(is_about)).then_some(Excuse::RemovedRule)
+
+    let is_removed = |it: &&Source| script.setup.is_polled && script.removal(it).is_some();
+    for source in script.sources.iter().filter(is_removed) {
+        if is("pager lacks", source) || is("pager gains", source) {
+            return Some(Excuse::RemovedRule);
+        }
+        if difference.starts_with("PagesMissed lacks")
+            && difference.ends_with(&format!(": {}\")", source.name))
+            && !has_paged(&observe(script).reference, source)
+        {
+            return Some(Excuse::NeedlessMiss);
+        }
+    }
+
+    let mut unsent = script.sources.iter().filter(|it| is("backup lacks", it));
+    let is_repeat = unsent.any(|it| has_paged(&played(script, Own::Both), it));
+    (is_repeat
+        && script.episodes.iter().any(|it| it.disturbance.downtime() == Some(Downtime::Kill)))
+    .then_some(Excuse::UnsyncedEvidence)
 }
 
 fn played(script: &Script, own: Own) -> Played {
