@@ -212,7 +212,9 @@ fn hint(response: &Response, path: &str) -> String {
             format!(": {:.200}", printable_line(String::from_utf8_lossy(&response.body).trim()))
         }
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-            ": add credentials to --tocsin.url, or to the file in --http.config.file".to_owned()
+            ": add credentials to the file in TOCSIN_HTTP_CONFIG_FILE or --http.config.file, or to \
+             --tocsin.url"
+                .to_owned()
         }
         _ if status.is_success() || status == StatusCode::NOT_FOUND => {
             format!(

@@ -113,7 +113,8 @@ async fn basic_auth_is_enforced_and_every_response_has_the_configured_headers() 
         assert_eq!(rejected.text().await.expect("a body"), "Unauthorized\n");
     }
     let stranger = String::from_utf8(tocsin.command(&["queues"]).await.stderr).expect("UTF-8");
-    assert!(stranger.contains("401 Unauthorized: add credentials to --tocsin.url"), "{stranger}");
+    let hint = "401 Unauthorized: add credentials to the file in TOCSIN_HTTP_CONFIG_FILE";
+    assert!(stranger.contains(hint), "{stranger}");
     assert_eq!(allowed.headers()["x-frame-options"], "deny");
     assert_eq!(allowed.headers()["strict-transport-security"], "max-age=60");
 }
