@@ -135,10 +135,13 @@ async fn an_alert_resolved_during_a_restart_does_not_close_the_incident() {
     eventually("the page about both", || async { pages_both().then_some(()) }).await;
 
     alertmanager.stop().await;
-    assert_eq!(tocsin.push(&serde_json::json!([alert("One", &ago(1))])).await, Ok(200));
+    let resolve = serde_json::json!([alert("One", &ago(1))]);
+    assert_eq!(tocsin.push(&resolve).await, Ok(200));
     let before = webhook.received().len();
     alertmanager.start_again().await;
     eventually("a notification about the resolved alert", || async {
+        // A rule engine repeats its resolve. The one from before the restart would wait for other senders.
+        assert_eq!(tocsin.push(&resolve).await, Ok(200));
         (webhook.received().len() > before).then_some(())
     })
     .await;

@@ -14,9 +14,13 @@ use crate::harness::{
 
 /// Runs `steps` while resending `A` as a rule engine does, with a validity of 10s.
 async fn while_a_fires(tocsin: &Api, steps: impl Future<Output = ()>) {
+    while_resending(async || push(tocsin, &["A"], 10).await, steps).await;
+}
+
+async fn while_resending(push: impl AsyncFn(), steps: impl Future<Output = ()>) {
     let resend = async {
         loop {
-            push(tocsin, &["A"], 10).await;
+            push().await;
             tokio::time::sleep(Duration::from_millis(500)).await;
         }
     };
@@ -69,6 +73,8 @@ async fn the_false_resolve_of_a_cut_off_alertmanager_leaves_the_backup_incident_
         assert_eq!((last.key.as_str(), last.alerts.as_str()), (BACKUP, "+A"));
         link.set_mode(ProxyMode::Pass);
         pager.wait_for_open(&[(REGULAR, "A"), (BACKUP, "A")]).await;
+        // `endsAt` has whole seconds. An end within the outage would wait for other senders.
+        tokio::time::sleep(Duration::from_secs(1)).await;
     })
     .await;
     resolve(&tocsin, &["A"]).await;
@@ -85,20 +91,29 @@ async fn only_the_alertmanager_resolves_its_own_incident() {
     let config = alertmanager_yml(&pager);
     let mut alertmanager = Alertmanager::start(Release::Newest, &config).await;
     let tocsin = sidecar(&alertmanager.address(), &config, AFTER).start().await;
+    // Without a rule's link they would be events, whose resolves are held for 2m30s.
+    let from_rule = |names: &[&str], ends_in: i64| {
+        let mut all = alerts(names, ends_in);
+        for alert in all.as_array_mut().expect("alerts") {
+            alert["generatorURL"] = json!("http://prometheus/graph?g0.expr=up");
+        }
+        all
+    };
     // The second notification shows that the Alertmanager has logged the first.
     for (name, incident) in [("A", "A"), ("B", "A B")] {
-        // Without a rule's link it would be an event, whose resolve is held for 2m30s.
-        let mut firing = alerts(&[name], HOUR);
-        firing[0]["generatorURL"] = json!("http://prometheus/graph?g0.expr=up");
-        assert_eq!(tocsin.push(&firing).await, Ok(200));
+        assert_eq!(tocsin.push(&from_rule(&[name], HOUR)).await, Ok(200));
         pager.wait_for_open(&[(REGULAR, incident)]).await;
     }
     alertmanager.stop().await;
     pager.wait_for_open(&[(REGULAR, "A B"), (BACKUP, "A B")]).await;
-    resolve(&tocsin, &["A", "B"]).await;
-    pager.wait_for_open(&[(REGULAR, "A B")]).await;
-    alertmanager.start_again().await;
-    pager.wait_for_open(&[]).await;
+    let resolves = from_rule(&["A", "B"], 0);
+    // A rule engine repeats its resolves. Those from before the restart would wait for other senders.
+    while_resending(async || assert_eq!(tocsin.push(&resolves).await, Ok(200)), async {
+        pager.wait_for_open(&[(REGULAR, "A B")]).await;
+        alertmanager.start_again().await;
+        pager.wait_for_open(&[]).await;
+    })
+    .await;
     assert_eq!(pager.history(BACKUP), ["+A +B", "-A -B"]);
     tocsin.assert_balance().await;
 }
