@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import random
 import socket
 import subprocess
 import sys
@@ -21,12 +22,16 @@ USED_PORTS: set[int] = set()
 
 
 def free_address() -> str:
-    """Never repeats a port, because its process may not be listening yet."""
+    """Never repeats a port, because its process may not be listening yet.
+
+    No outgoing connection can take it meanwhile, as it is below the ephemeral range.
+    """
     while True:
-        with socket.create_server(("127.0.0.1", 0)) as probe:
-            port = probe.getsockname()[1]
-        if port not in USED_PORTS:
-            USED_PORTS.add(port)
+        port = random.randrange(2000, 9000)
+        if port in USED_PORTS:
+            continue
+        USED_PORTS.add(port)
+        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
             return f"127.0.0.1:{port}"
 
 
