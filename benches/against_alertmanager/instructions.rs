@@ -47,7 +47,9 @@ const COMPILER: &str = "rustc 1.100.1";
 /// No workload is this cheap, so a lower count means that the measurement is broken.
 const MIN_PLAUSIBLE: f64 = 1.0;
 
+/// The alerts of one round, and of both rounds of new ones.
 const ALERTS: usize = 10 * BATCH;
+const NEW_ALERTS: usize = 2 * ALERTS;
 const LISTS: usize = 2;
 const NOTIFICATIONS: usize = 110;
 /// Each run of a periodic task adds 2% to a round of notifications, so the lowest round counts.
@@ -130,11 +132,11 @@ fn standalone(program: &str) -> Vec<f64> {
     // block's size depends on timing.
     let history_notification = transaction(&server, |round| notify(1 + round..2 + round));
     let failures = warm_up(&server, &mix, push);
-    let history_new = transaction(&server, |round| push(&mix, BATCH + ALERTS + round * BATCH));
+    let history_new = transaction(&server, |round| push(&mix, BATCH + NEW_ALERTS + round * BATCH));
 
     let [new, resend] = intake(&server, &mix, push);
     let urgent = 1 + TRANSACTIONS;
-    let stored = urgent + (1 + TRANSACTIONS) * BATCH + ALERTS;
+    let stored = urgent + (1 + TRANSACTIONS) * BATCH + NEW_ALERTS;
     let list = callgrind::count(&server, || (0..LISTS).for_each(|_| server.get("/api/v2/alerts")));
 
     let mut notification = f64::INFINITY;
@@ -174,7 +176,7 @@ fn backup(program: &str) -> Vec<f64> {
     };
     let failures = warm_up(&server, &mix, push);
     let counts = intake(&server, &mix, push);
-    check(&server, BATCH + ALERTS, failures);
+    check(&server, BATCH + NEW_ALERTS, failures);
     counts.to_vec()
 }
 
@@ -192,15 +194,15 @@ const JOURNAL_FAILURES: &str = r#"tocsin_journal_total{event="failure"}"#;
 
 /// A new alert and a resend. `push` sends the batch that begins with the given alert.
 fn intake(server: &Server, mix: &Mix, push: impl Fn(&Mix, usize)) -> [f64; 2] {
-    let count = |mix: &Mix| {
-        let push_all = || (BATCH..BATCH + ALERTS).step_by(BATCH).for_each(|first| push(mix, first));
+    let count = |mix: &Mix, start: usize| {
+        let push_all = || (start..start + ALERTS).step_by(BATCH).for_each(|first| push(mix, first));
         thousands_each(callgrind::count(server, push_all), ALERTS)
     };
-    let new = count(mix);
 
     // The check runs every 15s, and adds 8% to the round in which it falls.
-    let resends = [1, 2].map(|round| count(&mix.resent(round)));
-    [new, resends[0].min(resends[1])]
+    let new = [BATCH, BATCH + ALERTS].map(|start| count(mix, start));
+    let resends = [1, 2].map(|round| count(&mix.resent(round), BATCH));
+    [new, resends].map(|[first, second]| first.min(second))
 }
 
 /// Thousands of instructions of the history writer for work that fits into one transaction. A stall
