@@ -29,8 +29,8 @@ use super::{ONE_ROUTE, configuration};
 /// Each count's name, its limit in thousands of instructions, and the limit's headroom over the
 /// last count. Lower a limit when its count drops.
 const LIMITS: [(&str, f64, f64); 8] = [
-    ("new alert", 44.0, 1.05),
-    ("resend", 31.2, 1.05),
+    ("new alert", 41.0, 1.05),
+    ("resend", 26.7, 1.05),
     ("alert in a list", 33.7, 1.05),
     ("notification", 382.2, 1.05),
     ("history: new alert", 5.7, 1.05),
@@ -38,7 +38,7 @@ const LIMITS: [(&str, f64, f64); 8] = [
     // Any of them may be the lowest.
     ("history: notification", 172.0, 1.25),
     ("fallback mode: new alert", 78.6, 1.05),
-    ("fallback mode: resend", 63.3, 1.05),
+    ("fallback mode: resend", 59.0, 1.05),
 ];
 /// What the limits were measured with. They also apply to other compilers, because users run what
 /// the compiler makes.
