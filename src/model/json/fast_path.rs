@@ -236,6 +236,7 @@ impl<'a> Reader<'a> {
         self.rest.strip_prefix(text).map(|rest| self.rest = rest).is_some()
     }
 
+    /// Like [`Self::consume`] for one byte. Without full optimization, that would call `memcmp`.
     #[inline]
     fn punctuation(&mut self, byte: u8) -> bool {
         let [first, rest @ ..] = self.rest else { return false };
