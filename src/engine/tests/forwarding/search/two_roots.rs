@@ -53,11 +53,10 @@ fn excuse(script: &Script, difference: &str) -> Option<Excuse> {
         }
     }
 
-    let mut unsent = script.sources.iter().filter(|it| is("backup lacks", it));
-    let is_repeat = unsent.any(|it| has_paged(&played(script, Own::Both), it));
-    (is_repeat
-        && script.episodes.iter().any(|it| it.disturbance.downtime() == Some(Downtime::Kill)))
-    .then_some(Excuse::UnsyncedEvidence)
+    let has_kill =
+        script.episodes.iter().any(|it| it.disturbance.downtime() == Some(Downtime::Kill));
+    let mut unsent = script.sources.iter().filter(|it| has_kill && is("backup lacks", it));
+    unsent.any(|it| has_paged(&played(script, Own::Both), it)).then_some(Excuse::UnsyncedEvidence)
 }
 
 fn played(script: &Script, own: Own) -> Played {
@@ -102,9 +101,13 @@ fn differences(script: &Script) -> Vec<String> {
 fn assert_same(numbers: impl Iterator<Item = u64>) {
     let results = Mutex::new((Violations::default(), Vec::new()));
     for_each_case(numbers, |number, script| {
-        let mut found = differences(&script);
-        let excuses = BTreeSet::from_iter(found.iter().filter_map(|it| excuse(&script, it)));
-        found.retain(|it| excuse(&script, it).is_none());
+        let (mut excuses, mut found) = (BTreeSet::new(), Vec::new());
+        for difference in differences(&script) {
+            match excuse(&script, &difference) {
+                Some(excuse) => excuses.extend([excuse]),
+                None => found.push(difference),
+            }
+        }
 
         let (excused, failures) = &mut *results.lock().unwrap();
         excused.add_counts(number, excuses.into_iter().map(|it| (it, 1)));
