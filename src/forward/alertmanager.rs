@@ -83,6 +83,8 @@ pub(super) struct Alertmanager {
     pub(super) queue: Queue,
     /// Why the store holds resolves, and when to ask for them again.
     held: Option<(GateReason, Instant)>,
+    /// When its entry's last round of resolves began, as of its last step.
+    round_at: Option<Instant>,
     /// Whether the next batch is a refill.
     is_refilling: bool,
     pub(super) in_flight: Option<InFlight>,
@@ -126,6 +128,7 @@ impl Alertmanager {
             destination,
             queue: Queue::new(capacity),
             held: None,
+            round_at: None,
             is_refilling: false,
             in_flight: None,
             restart: Restart::new(),
@@ -160,8 +163,21 @@ impl Alertmanager {
             serving_since: self.restart.serving_since.unwrap_or(Timestamp::ZERO),
             dispatches_at: self.observed.start_delay(|it| it.ends_at),
             running_at: time(running_at),
-            status_read_at: time(self.observed.read_for_resolves_at()),
+            round_at: time(self.round_at),
             may_list: self.observed.may_list(),
+        }
+    }
+
+    /// Any replica may begin the entry's next round, which this one's resolves then join at once.
+    pub(super) fn follow_round(&mut self, began_at: Option<Instant>, now: Instant) {
+        // A running step may still report a hold from the old round.
+        if self.in_flight.is_some() || self.round_at == began_at {
+            return;
+        }
+
+        self.round_at = began_at;
+        if let Some((GateReason::NextStatus, check_at)) = &mut self.held {
+            *check_at = now;
         }
     }
 

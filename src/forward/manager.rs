@@ -273,7 +273,10 @@ impl Manager {
         let probe_interval = (!*self.0.stopping.borrow()).then(|| self.probe_interval());
         for set in state.sets.values_mut() {
             let entry = Arc::clone(&set.entry);
+            let round_at = set.active().filter_map(|it| it.observed.round_at()).max();
             for alertmanager in set.active_mut() {
+                alertmanager.follow_round(round_at, now);
+
                 // Wait for a removed entry's request to the same URL, or an older state could
                 // arrive after a newer one.
                 if state.leaving.values().any(|gone| gone.url == alertmanager.destination.url) {
@@ -284,7 +287,7 @@ impl Manager {
                 let mut to = Recipient::of(alertmanager, &entry, &step, (self.0.options.clock)());
                 if probe_interval.is_none() {
                     // No later status would come for the resolves.
-                    to.contact.status_read_at = Timestamp::ZERO;
+                    to.contact.round_at = Timestamp::ZERO;
                 }
 
                 let count = if let Step::Post(ids) = &step { ids.len() } else { 0 };

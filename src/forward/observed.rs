@@ -35,6 +35,8 @@ struct State {
     requested_at: Option<Instant>,
     /// When the last request began that has shown the known process before resolves.
     read_for_resolves_at: Option<Instant>,
+    /// The last such read with which it has begun a round of resolves.
+    round_at: Option<Instant>,
     /// Whether it, or a target that it replaces, has served API v2.
     expects_api: bool,
     /// Set if the last response was not a status.
@@ -146,6 +148,15 @@ impl Observed {
         if state.identity.is_identified() {
             state.read_for_resolves_at = Some(began);
         }
+    }
+
+    pub(super) fn round_at(&self) -> Option<Instant> {
+        self.state().round_at
+    }
+
+    pub(super) fn begin_round(&self) {
+        let mut state = self.state();
+        state.round_at = state.read_for_resolves_at;
     }
 
     /// The silences, if they were read after this time.

@@ -103,8 +103,8 @@ pub struct Contact {
     pub dispatches_at: Timestamp,
     /// That process has run until at least this time.
     pub running_at: Timestamp,
-    /// When its status was last read for resolves.
-    pub status_read_at: Timestamp,
+    /// When its entry's last round of resolves began. Those that are pushed later wait for the next.
+    pub round_at: Timestamp,
     /// Whether its list of alerts may be read for a mere precaution. That is expensive at a large site.
     pub may_list: bool,
 }
@@ -124,7 +124,7 @@ impl Contact {
             serving_since: Timestamp::ZERO,
             dispatches_at: Timestamp::ZERO,
             running_at: Timestamp::MAX,
-            status_read_at: Timestamp::ZERO,
+            round_at: Timestamp::ZERO,
             may_list: true,
         }
     }

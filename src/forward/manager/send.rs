@@ -58,6 +58,7 @@ impl Manager {
 
         let states = self.without_silenced(to, states).await;
         let is_held = held.is_some_and(|it| it.reason == GateReason::OtherSenders);
+        let begins_round = last_end_pushed_at(&states).is_some_and(|at| at >= to.contact.round_at);
         let mut result = if is_held && states.is_empty() {
             // A push still finds a closed connection, and so another restart.
             to.unsent(Vec::new(), self.post_probe(to).await)
@@ -66,6 +67,9 @@ impl Manager {
         };
         if let TaskResult::Posted { batch, .. } = &mut result {
             batch.held = held;
+        }
+        if begins_round {
+            to.observed.begin_round();
         }
         result
     }
@@ -144,15 +148,9 @@ impl Manager {
         path: &Arc<str>,
     ) -> SendResult {
         let now = (self.0.options.clock)();
-        let pushes = states.iter().filter_map(|it| match it.timing {
-            Timing::Resolve(..) => Some(it.alert.updated_at),
-            Timing::Ended(_) => Some(Timestamp::MAX),
-            Timing::AsPushed | Timing::LateEvent => None,
-        });
         let payload = Payload {
             body: self.body(&to.entry, states),
-            content: pushes
-                .max()
+            content: last_end_pushed_at(states)
                 .map_or(Content::Firing, |pushed_at| Content::Resolves { pushed_at }),
             valid_until: first_timeout(states),
         };
@@ -349,6 +347,17 @@ pub(super) fn first_request(states: Vec<Accepted>) -> (Vec<Accepted>, Vec<AlertI
             .push(state);
     }
     (first, others.iter().map(|state| state.id).collect())
+}
+
+/// When the latest resolve was pushed. A late firing always needs a new status, so it counts as later
+/// than any.
+fn last_end_pushed_at(states: &[Accepted]) -> Option<Timestamp> {
+    let pushes = states.iter().filter_map(|it| match it.timing {
+        Timing::Resolve(..) => Some(it.alert.updated_at),
+        Timing::Ended(_) => Some(Timestamp::MAX),
+        Timing::AsPushed | Timing::LateEvent => None,
+    });
+    pushes.max()
 }
 
 /// The earliest `endsAt` among the firing alerts.

@@ -2,7 +2,10 @@
 //!
 //! Only the status shows a restart behind a proxy, so the forwarder reads it between a resolve's push and
 //! its request. But Alertmanager prints its whole configuration for that, which takes 60ms with 200
-//! receivers. So the resolves that follow a read wait for the next one, up to 10s later.
+//! receivers. So resolves go in *rounds*, and those that follow one wait for the next, up to 10s later.
+//!
+//! The replicas of an entry share their rounds. If one had a resolve seconds before another, a flush in
+//! between would close the incident at the first, and reopen it at the second.
 //!
 //! The wait must not change whom Alertmanager pages. So it is short beside the alert's `group_interval`,
 //! and shorter still for an inhibitor, and for a firing that would page if it outlasted `group_wait`.
@@ -20,7 +23,7 @@ const MAX_URGENT_WAIT: Duration = Duration::from_secs(1);
 const WAITS_PER_HOLD: u32 = 33;
 
 impl Ledger {
-    /// Takes the resolves out of a request that wait for the next status.
+    /// Takes the resolves out of a request that wait for the next round.
     pub(super) fn await_status(
         &self,
         now: Timestamp,
@@ -29,7 +32,7 @@ impl Ledger {
         due: &mut Vec<(AlertSlot, &StoredAlert)>,
     ) -> Option<Held> {
         // A status without routes is cheap, and shows no timers.
-        let age = now.since(to.status_read_at);
+        let age = now.since(to.round_at);
         if age >= MAX_WAIT
             || state.health.is_failing()
             || self.routing(state.destination.set).plan.is_none()
@@ -38,7 +41,7 @@ impl Ledger {
         }
 
         let is_new = |(slot, stored): &(AlertSlot, &StoredAlert)| {
-            state.sends_resolve(*slot, stored) && stored.alert.updated_at >= to.status_read_at
+            state.sends_resolve(*slot, stored) && stored.alert.updated_at >= to.round_at
         };
         let waits =
             due.iter().filter(|it| is_new(it)).map(|(slot, it)| self.max_wait(state, *slot, it));

@@ -6,7 +6,7 @@ use crate::engine::tests::forwarding::search::script::{Grouping, Kind, LASTING, 
 use crate::engine::tests::forwarding::search::setup::{Own, Recipe, Setup};
 use crate::engine::tests::sim::{RULE_LINK, secs};
 use crate::engine::tests::world::Disturbance::{Crash, Outage, QuickRestart, Reload};
-use crate::engine::tests::world::{MINUTE, alert};
+use crate::engine::tests::world::{Link, MINUTE, World, alert};
 use crate::model::GroupBy;
 
 fn direct_sender() -> Source {
@@ -102,4 +102,29 @@ fn resent_resolves_share_a_status() {
     }
     world.advance(secs(10));
     assert_eq!(copies(&world, 0, "rule"), 4, "at once, and then every 10s");
+}
+
+/// A flush between two replicas' copies would resolve the incident at one, and reopen it at the other.
+#[test]
+fn the_replicas_get_a_resolve_together_however_their_reads_have_drifted() {
+    let mut world = world(false, 2);
+    world.run(5);
+    let push_resolve = |world: &mut World, name: &str| {
+        let now = world.now();
+        world.push(vec![alert(name, RULE_LINK, (now - secs(MINUTE), now), now)]);
+    };
+
+    world.alertmanagers[1].broken.insert(Link::Push);
+    push_resolve(&mut world, "first");
+    world.advance(secs(2));
+    world.alertmanagers[1].broken.clear();
+    world.advance(secs(9));
+    assert_eq!([0, 1].map(|index| copies(&world, index, "first")), [1, 1]);
+
+    push_resolve(&mut world, "second");
+    for _ in 0..11 {
+        assert_eq!(copies(&world, 0, "second"), copies(&world, 1, "second"));
+        world.advance(secs(1));
+    }
+    assert_eq!(copies(&world, 1, "second"), 1);
 }
