@@ -71,6 +71,10 @@ fn check_aftermath(world: &mut World) -> Result<(), String> {
     // An alert that was rejected gets another chance, and no alert waits for a backoff.
     push(world, "bad one two -three");
     let mut accepted = accepted_within(world, 1);
+    // Only a resolve may wait, for the next round. The peer can have just begun one.
+    if !accepted.iter().any(|it| it == "-three") {
+        accepted.extend(accepted_within(world, 9).into_iter().filter(|it| it.starts_with('-')));
+    }
     // If tocsin has restored `bad`, a restarted replica's resolves have waited for this resend.
     accepted.retain(|it| it != "-db1" && it != "-old1");
     expect(accepted, &["-three", "bad", "one", "two"])?;
