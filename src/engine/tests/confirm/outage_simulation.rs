@@ -12,7 +12,7 @@ use super::outages::{unread, with_routes};
 use crate::engine::tests::sim::{Answer, START, secs};
 use crate::engine::tests::simulation::long_seeds;
 use crate::engine::tests::world::{Alertmanager, CUT, Link, MINUTE, STEP, World};
-use crate::engine::{DeliveryInput, Input, RouteDefinition};
+use crate::engine::{Audience, DeliveryInput, Input, RouteDefinition};
 use crate::model::{Alert, Timestamp};
 use crate::seeds;
 
@@ -121,11 +121,12 @@ impl Run {
         }
     }
 
-    /// Passes the pushes of this moment on to the model.
+    /// Passes the pushes of this moment on to the model, with the grace that an Alertmanager gets.
     fn mirror_pushes(&mut self) {
-        let stored = self.world.sidecar.engine.alerts().iter().map(|stored| &stored.alert);
-        let pushed = stored.filter(|alert| alert.updated_at == self.model.sim.now);
-        let alerts: Vec<Alert> = pushed.map(|alert| Alert::clone(alert)).collect();
+        let stored = self.world.sidecar.engine.alerts().iter();
+        let pushed = stored.filter(|it| it.alert.updated_at == self.model.sim.now);
+        let alerts =
+            Vec::from_iter(pushed.map(|it| Alert::clone(&it.state(Audience::Alertmanagers))));
         if !alerts.is_empty() {
             self.model.sim.handle(Input::Alerts { alerts, path: None });
         }
