@@ -149,7 +149,10 @@ impl Firing {
         let until = self.ended_at.unwrap_or_else(|| world.elapsed()) + LAG;
         let period = since.saturating_sub(GROUP_INTERVAL)..=until;
         let mut failures = undelivered_requests(world);
-        self.disturbed_at.is_some() || failures.any(|it| period.contains(&second(it.at)))
+        self.disturbed_at.is_some()
+            || failures.any(|it| period.contains(&second(it.at)))
+            // A late page is requested after the firing's end.
+            || self.sent_at(&mentions(failed_requests(world), self.name)).is_some()
     }
 
     /// Returns true if the backup was paged since the last check, and before the time that it showed.
