@@ -1,6 +1,7 @@
 //! Asks the views' own code about a simulated world.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,9 @@ use crate::api::v1::testing;
 use crate::engine::Report;
 use crate::engine::tests::sim::{START, matcher, secs};
 use crate::history::{History, HistoryEvent, Rules, Scope, Settings, Zone};
-use crate::model::{FiringFacts, Matchers, Timestamp};
+use crate::model::{
+    FiringFacts, FiringPhase, IntegrationId, Matchers, PageEvidence, Timestamp, hash_labels,
+};
 use crate::views::explain::{ExplainError, Question, Sources, gather, render};
 use crate::views::report::{Request, report};
 
@@ -22,6 +25,8 @@ pub(crate) struct Views {
     unwritten: Vec<HistoryEvent>,
     /// The last facts that the history was given, by alert and `startsAt`.
     pub(crate) recorded: BTreeMap<(u64, Timestamp), Arc<FiringFacts>>,
+    /// Each page in an Alertmanager's log: the alert, the time and the pager.
+    logged: BTreeSet<(u64, Timestamp, IntegrationId)>,
     _directory: TempDir,
 }
 
@@ -47,6 +52,7 @@ impl Views {
             rules: Rules::for_tenants(world.sidecar.engine.delivery().plan().cloned(), tenants),
             unwritten: Vec::new(),
             recorded: BTreeMap::new(),
+            logged: BTreeSet::new(),
             _directory: directory,
         }
     }
@@ -57,9 +63,28 @@ impl Views {
             if let Report::Facts(all) = &report {
                 self.recorded
                     .extend(all.iter().map(|it| ((it.alert, it.starts_at), Arc::clone(&it.facts))));
+            } else if let Report::NotifiedByAlertmanager(entry) = &report {
+                let alerts = entry.firing.iter().map(|alert| hash_labels(&alert.labels));
+                self.logged.extend(alerts.map(|it| (it, entry.at, entry.integration.clone())));
             }
             self.unwritten.push(HistoryEvent::new(at, report, &self.rules));
         }
+    }
+
+    /// The facts that the views must show of the firing that began at `period.start`. They include the
+    /// pages that were logged in that period, even if they were read after the last facts.
+    pub(crate) fn shown(&self, alert: u64, period: Range<Timestamp>) -> FiringFacts {
+        let mut facts = FiringFacts::clone(&self.recorded[&(alert, period.start)]);
+        let has_ended = facts.phase != FiringPhase::Firing;
+        for page in facts.pagers.iter_mut().filter(|_| has_ended) {
+            let is_its_page = |(of, at, to): &(u64, Timestamp, IntegrationId)| {
+                *of == alert && period.contains(at) && page.pager.integration() == Some(to)
+            };
+            if self.logged.iter().any(is_its_page) {
+                page.evidence = PageEvidence::Logged;
+            }
+        }
+        facts
     }
 
     fn write(&mut self, world: &mut World) {

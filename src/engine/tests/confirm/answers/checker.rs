@@ -151,6 +151,12 @@ impl AnswerChecker {
         &self.views.recorded[&(hash_labels(&labels_of(firing.name)), START + secs(firing.began_at))]
     }
 
+    pub(super) fn shown(&self, firing: &Firing) -> FiringFacts {
+        let next_at = firing.next_at.map_or(Timestamp::MAX, |at| START + secs(at));
+        let period = START + secs(firing.began_at)..next_at;
+        self.views.shown(hash_labels(&labels_of(firing.name)), period)
+    }
+
     pub(super) fn describe(&self, world: &World, index: usize, error: &str) -> String {
         let firing = &self.firings[index];
         let (pager, backup) = (firing.at_pager(world), firing.at_backup(world));
@@ -326,7 +332,7 @@ impl AnswerChecker {
         let groups = self.views.get(world, "groups", query)["groups"].take();
         let mut counts = BTreeMap::<_, usize>::new();
         for (index, firing) in self.firings.iter().enumerate() {
-            let worded = self.facts(firing).judge().worded();
+            let worded = self.shown(firing).judge().worded();
             let expected = (&json!(worded.outcome), &json!(worded.reason));
             *counts.entry(worded.outcome).or_default() += 1;
             let is_row = |row: &serde_json::Value| {
@@ -349,7 +355,7 @@ impl AnswerChecker {
             let previous = self.firings[..index].iter().rfind(|it| it.name == firing.name);
             if let Some(previous) = previous
                 && answer["firings"][1]["pageOutcome"]
-                    != self.facts(previous).judge().outcome().name()
+                    != self.shown(previous).judge().outcome().name()
             {
                 return Err(self.describe(world, index, "explain differs on the previous firing"));
             }
@@ -381,7 +387,7 @@ impl AnswerChecker {
         let events = self.views.get(world, "history", "failures=true&limit=1000")["events"].take();
         for name in self.names {
             let firings = self.firings.iter().filter(|it| it.name == *name);
-            let judged = Vec::from_iter(firings.map(|it| self.facts(it).judge().worded()));
+            let judged = Vec::from_iter(firings.map(|it| self.shown(it).judge().worded()));
             let with = |outcome| judged.iter().filter(move |it| it.outcome == outcome);
             let reasons = BTreeSet::from_iter(with(Missed).map(|it| it.reason.as_str()));
             let rows = events.as_array().unwrap().iter().filter(|row| {

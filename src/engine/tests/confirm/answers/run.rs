@@ -1,12 +1,12 @@
 //! A world, the checker of its answers, and a reference Alertmanager with the same alerts.
 
 use super::checker::{AnswerChecker, Totals};
-use super::told::{ToldChecker, told_names};
+use super::told::{ToldChecker, batches, told_names};
 use super::verdict::{Objection, Violation};
 use crate::engine::Input;
 use crate::engine::tests::sim::START;
 use crate::engine::tests::world::{Alertmanager, MINUTE, STEP, World};
-use crate::model::Alert;
+use crate::model::{Alert, PageEvidence, PageStage, PagerFacts};
 
 pub(super) struct Run {
     pub(super) world: World,
@@ -68,7 +68,8 @@ impl Run {
         ToldChecker { answers, world, reference }.check(totals)
     }
 
-    /// `history --failed` must list every firing that a `PagesMissed` has named.
+    /// `history --failed` must list every firing that a `PagesMissed` has named. The exception is one that
+    /// was named during an outage, and whose late page is still due or has arrived since.
     pub(super) fn check_history(&mut self) -> Result<(), Objection> {
         let query = "failures=true&outcome=missed,possibly_missed&limit=1000";
         let history = self.answers.views.get(&mut self.world, "history", query);
@@ -80,9 +81,25 @@ impl Run {
             }
         }
 
+        for firing in &self.answers.firings {
+            let paged_at = firing.sent_at(&firing.at_pager(&self.world));
+            let is_late = |page: &PagerFacts| match page.evidence {
+                PageEvidence::Logged => page.obstacle.is_some() && paged_at >= firing.ended_at,
+                _ => page.stage == PageStage::Late,
+            };
+            listed.extend(
+                self.answers.shown(firing).pagers.iter().any(is_late).then_some(firing.name),
+            );
+        }
+
         for name in told_names(&self.world) {
             let Some(index) = listed.iter().position(|it| *it == name) else {
-                return Err(Violation::NamedButNotInHistory.with(name));
+                let firings = self.answers.firings.iter().enumerate();
+                let described = (firings.filter(|(_, it)| it.name == name))
+                    .map(|(index, _)| self.answers.describe(&self.world, index, name));
+                let told = batches(&self.world).map(|it| format!("{:?}", it.annotations));
+                let details = Vec::from_iter(described.chain(told)).join("\n");
+                return Err(Violation::NamedButNotInHistory.with(details));
             };
             listed.swap_remove(index);
         }
