@@ -6,11 +6,11 @@ use super::firing::{
 };
 use super::verdict::Violation::{
     self, DoubtedWithoutFault, HiddenHang, HiddenRepair, InheritedDoubt, LostAndUntold,
-    MispredictedFlush, UntoldPossibleLockout, Untrue,
+    MispredictedFlush, UnloggedLatePage, UntoldPossibleLockout, Untrue,
 };
 use crate::engine::tests::world::{DEADLINE, MINUTE, World};
-use crate::model::PageOutcome::NoPageDue;
-use crate::model::{LostEvidence, PageEvidence, PageReason, PageStage};
+use crate::model::PageOutcome::{Missed, NoPageDue};
+use crate::model::{LostEvidence, Obstacle, PageEvidence, PageReason, PageStage};
 
 impl AnswerChecker {
     /// Returns the limit that explains a violation, or else the violation itself.
@@ -18,6 +18,7 @@ impl AnswerChecker {
         match kind {
             Untrue(NoPageDue) | LostAndUntold if self.is_hang_hidden(world, firing) => HiddenHang,
             Untrue(NoPageDue) if self.is_flush_mispredicted(world, firing) => MispredictedFlush,
+            Untrue(Missed) if self.is_late_page_unlogged(world, firing) => UnloggedLatePage,
             LostAndUntold if self.may_be_lockout(firing) => UntoldPossibleLockout,
             DoubtedWithoutFault if self.has_log => kind,
             DoubtedWithoutFault if self.inherits_doubt(firing) => InheritedDoubt,
@@ -39,6 +40,15 @@ impl AnswerChecker {
             && matches!(self.facts(firing).judge().reason, PageReason::EndedBetweenFlushes)
             && (firing.was_rejected(world) || firing.has_timed_out(world))
             && has_pager_failed_before(world, firing.began_at)
+    }
+
+    /// It met an outage, and only the pager got it, after its end.
+    fn is_late_page_unlogged(&self, world: &World, firing: &Firing) -> bool {
+        let paged_at = firing.sent_at(&firing.at_pager(world));
+        !self.has_log
+            && paged_at.zip(firing.ended_at).is_some_and(|(paged, ended)| paged >= ended)
+            && firing.sent_at(&firing.at_backup(world)).is_none()
+            && self.facts(firing).pagers.iter().all(|it| it.obstacle == Some(Obstacle::Outage))
     }
 
     /// No Alertmanager accepted a short firing, and no poll showed that Prometheus had failed too.

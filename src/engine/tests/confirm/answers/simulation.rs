@@ -222,6 +222,7 @@ fn long_runs_with_outages_lockouts_and_restarts() {
         (Violation::HiddenHang, Rate { count: 5, runs: 500 }),
         (Violation::InheritedDoubt, Rate { count: 5, runs: 500 }),
         (Violation::HiddenRepair, Rate { count: 1, runs: 500 }),
+        (Violation::UnloggedLatePage, Rate { count: 4, runs: 500 }),
     ];
     simulate_with(|seed, totals| run(seed, Faults::Programs, totals), long_seeds(), &known);
 }

@@ -18,6 +18,8 @@ pub(crate) enum Violation {
     MispredictedFlush,
     /// It is No page due or untold, because a restart or an outage hid that its request hung.
     HiddenHang,
+    /// It is Missed although its late page arrived, because no log shows that.
+    UnloggedLatePage,
     LockoutWithoutOne,
     WrongTimeForBackup,
     ChangedAfterItsEnd,
