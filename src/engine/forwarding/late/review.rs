@@ -97,6 +97,7 @@ impl DestinationState {
             self.health.note_outage(now);
         }
         self.process.dispatches_at = at;
+        self.process.delayed_until = at.max(self.process.delayed_until);
     }
 }
 
@@ -228,7 +229,7 @@ impl Ledger {
                 let Some(stored) = alerts.at(slot) else { continue };
                 let ended_at = self.end_of(now, slot, stored).unwrap_or(now);
                 let held_since = ended_at.max(state.late_at).max(state.health.failed_at());
-                let limit = state.process.flushed_by(held_since, hold * MAX_CHAINED_HOLDS);
+                let limit = held_since.max(state.process.delayed_until) + hold * MAX_CHAINED_HOLDS;
                 muting.add(routing, &stored.alert.labels, until.max(now).min(limit) + RESOLVE_TIME);
             }
             for (stored, timeout) in state.prolonged_events(now, alerts) {

@@ -39,6 +39,8 @@ pub(in crate::engine::forwarding) struct Process {
     pub(super) discovery: Discovery,
     /// By this time, its `--dispatch.start-delay` has certainly ended, so it flushes.
     pub(in crate::engine::forwarding) dispatches_at: Timestamp,
+    /// The latest such time. The holds that it has set run on, even if the process begins sooner.
+    pub(in crate::engine::forwarding) delayed_until: Timestamp,
     /// When it was last found to have restarted, and so was sent the firing alerts again.
     pub(in crate::engine::forwarding) refilled_at: Timestamp,
     /// No event without `endsAt` times out there before this time.
@@ -111,6 +113,7 @@ impl Process {
 
     pub(super) fn set_clock_back(&mut self, by: Duration) {
         (self.dispatches_at, self.refilled_at) = (self.dispatches_at - by, self.refilled_at - by);
+        self.delayed_until = self.delayed_until - by;
         (self.next_timeout, self.resent_at) = (Timestamp::ZERO, Timestamp::ZERO);
         self.held_groups.values_mut().for_each(|at| *at = *at - by);
     }

@@ -10,8 +10,8 @@ use crate::engine::tests::forwarding::search::setup::{Own, Recipe, Setup};
 use crate::engine::tests::sim::Answer;
 use crate::engine::tests::simulation::notifier::Downtime;
 use crate::engine::tests::world::Disturbance::{
-    ChangedPassword, ClockSetBack, Failover, FailsToStart, Freeze, Link, NotDiscovered, Outage,
-    Pager, QuickRestart, Reboot, RemovedRules, Replace, RuleEngineRestart, Tocsin,
+    ChangedPassword, ClockSetBack, Crash, Failover, FailsToStart, Freeze, Link, NotDiscovered,
+    Outage, Pager, QuickRestart, Reboot, RemovedRules, Replace, RuleEngineRestart, Tocsin,
 };
 use crate::engine::tests::world::{Age, Condition, Episode, Order, Response, Skew};
 
@@ -286,4 +286,18 @@ fn a_target_that_timed_out_behind_a_late_inhibitor_is_resolved() {
         assert_harmless(forwarder(Recipe::Port), &sources, &faults);
     }
     assert_harmless(forwarder(Recipe::Port), &sources, &[blocked(Response::Refused, 425..495)]);
+}
+
+#[test]
+fn a_target_outlasts_a_late_inhibitor_that_a_long_start_delay_has_prolonged() {
+    let setup = Setup { start_delay: 200, maintenance_at: 435, ..forwarder(Recipe::Port) };
+    let sources = [
+        inhibitor(Kind::Expiring { has_start: true }, 420..505),
+        Source { kind: EVENT, ..target(420..720) },
+        source("rule", RULE, 465..1140),
+        source("short", RULE, 420..445),
+    ];
+    for end in [665, 680] {
+        assert_harmless(setup, &sources, &[fault(Crash, 515..end)]);
+    }
 }
